@@ -49,7 +49,7 @@ type rowReader struct {
 
 func (rowReader) FirstMarkers() []string { return nil }
 
-func (rowReader) Decode(context.Context, string, base.Value) error { return nil }
+func (rowReader) Decode(context.Context, int, base.Value) error { return nil }
 
 func (r rowReader) Loader(bool) base.Loader {
 	return func(ctx context.Context, _ []string) ([]base.Result, error) {

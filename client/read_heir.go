@@ -44,7 +44,7 @@ func (k *missedKey) leftToHeir(r *reader) bool {
 	if s.token != k.lease.Token || !k.mayInherit(s.heir) {
 		s.token = k.lease.Token
 		s.heir = r
-		for other := range k.readers {
+		for other := range k.readers.all() {
 			if k.mayInherit(other) && s.outlasts(other, s.heir) {
 				s.heir = other
 			}
@@ -58,8 +58,7 @@ func (k *missedKey) leftToHeir(r *reader) bool {
 }
 
 func (k *missedKey) mayInherit(r *reader) bool {
-	_, waits := k.readers[r]
-	return waits && !r.staysUntil.IsZero() && r.load == nil && !r.alone && r.hit == nil
+	return k.readers.has(r) && !r.staysUntil.IsZero() && r.load == nil && !r.alone && r.hit == nil
 }
 
 // outlasts reports whether a is likely to wait longer than b. To have outwaited a loader counts for more than a deadline, because a
@@ -97,7 +96,7 @@ func (k *missedKey) replaceHeir(gone *reader) {
 	if gone != k.succession.heir || k.lease == nil {
 		return
 	}
-	for r := range k.readers {
+	for r := range k.readers.all() {
 		r.signal()
 	}
 }

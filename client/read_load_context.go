@@ -47,7 +47,7 @@ func (s *sharedReads) appendWaiting(list []context.Context, l *sharedLoad) []con
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k := s.keys[l.owner.key]; k != nil {
-		for r := range k.readers {
+		for r := range k.readers.all() {
 			if r.load == l {
 				list = append(list, r.ctx)
 			}

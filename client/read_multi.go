@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +11,9 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/distinct"
 	"github.com/leasecache/leasecache/client/internal/retain"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // MultiLoader reads many keys from the database at once, in one snapshot. The rules of
@@ -53,6 +54,7 @@ type Result struct {
 // cache.NewBatch.
 func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, opts ...GetOption) (map[string]Result, error) {
 	o := c.reads.getOptions(opts)
+	keys, _ = distinct.Keys(keys)
 	return c.reads.getMulti(ctx, keys, load.inOrder, &o)
 }
 
@@ -75,13 +77,13 @@ func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]base.Resu
 	return results, err
 }
 
+// getMulti takes keys without repetitions. The results of a typed read go to its hook.Read, and not into the map.
 func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Loader, o *getOptions) (map[string]Result, error) {
-	keys = distinct(keys)
-	m := multi{keys: len(keys)}
+	m := multi{keys: keys}
 	m.init(ctx, p, loader, o, time.Now())
 	defer m.leave() // if the loader panics
 	defer m.count()
-	m.readAll(keys)
+	m.readAll()
 	for mayAsk := false; ; mayAsk = true {
 		m.decideAll()
 		loads := m.next(mayAsk)
@@ -107,13 +109,14 @@ func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Load
 // multi is one call of GetMulti.
 type multi struct {
 	call
-	keys    int
+	keys    []string
 	out     map[string]Result // see all
 	err     error             // the first failure
 	spare   []reader          // memory for further ones
 	replied []*reader         // those that decide has not seen yet
 	readers []*reader         // those in sharedReads
 
+	wholeHits []int // the places of a typed read's hits that have no reader yet; see serveWholeHits
 	plainHits int
 	events    []ReadEvent // one for all keys with the same result and cause
 }
@@ -121,38 +124,72 @@ type multi struct {
 // all returns the map of the results. It is made when the first one arrives, so that its memory is in the processor's
 // cache, and no work for the garbage collector while the call waits.
 func (m *multi) all() map[string]Result {
-	if m.out == nil {
-		m.out = make(map[string]Result, m.keys)
+	if m.out == nil && m.o.typed == nil {
+		m.out = make(map[string]Result, len(m.keys))
 	}
 	return m.out
 }
 
 // listed implements routing.Listed. A plain hit of a low-level read needs no reader.
-func (m *multi) listed(key string, on *conn.Conn, sent time.Time, rep *conn.Reply, err error) {
+func (m *multi) listed(place int, on *conn.Conn, sent time.Time, rep *conn.Reply, err error) {
 	switch {
 	case err != nil:
-		m.add(key).err = err
+		m.add(place).err = err
 	case plainHit(rep) && m.o.typed == nil:
-		m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
+		m.all()[m.keys[place]] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
 		m.plainHits++
+	case plainHit(rep) && !rep.Won && rep.Flags&reserved.FlagParts == 0:
+		v := &m.o.typed.Results[place].Value
+		v.Data, v.Flags = rep.Value, rep.Flags
+		m.wholeHits = append(slices.Grow(m.wholeHits, len(m.keys)-len(m.wholeHits)), place)
 	default:
-		r := m.add(key)
-		r.reply, r.err = leaseResult(on, key, rep, sent)
+		r := m.add(place)
+		r.reply, r.err = leaseResult(on, r.key, rep, sent)
+	}
+}
+
+// serveWholeHits applies the rules to the hits without parts. Their verdicts need no request, so they share one reader, one after
+// the other. A hit that cannot be used gets its own, and is judged again with the others. Decoding takes time, so all requests come first.
+func (m *multi) serveWholeHits() {
+	if len(m.wholeHits) == 0 {
+		return
+	}
+	shared := []*reader{m.newReader(0)}
+	for _, place := range m.wholeHits {
+		r, v := shared[0], &m.o.typed.Results[place].Value
+		r.key, r.place = m.keys[place], place
+		r.reply = LeaseResult{Status: Hit, Value: v.Data, Flags: v.Flags}
+		if m.judge(shared); r.verdict.Cause == "" {
+			m.decideOne(r)
+			m.done(r)
+		} else {
+			m.add(place).reply = r.reply
+		}
 	}
 }
 
 // add returns the reader for any other reply.
-func (m *multi) add(key string) *reader {
+func (m *multi) add(place int) *reader {
+	r := m.newReader(place)
+	m.replied = append(m.replied, r)
+	return r
+}
+
+func (m *multi) newReader(place int) *reader {
 	if len(m.spare) == 0 {
-		m.spare = make([]reader, min(m.keys, 16))
+		m.spare = make([]reader, min(len(m.keys), 1+len(m.replied), 32))
 	}
-	r := m.begin(&m.spare[0], key)
-	m.spare, m.replied = m.spare[1:], append(m.replied, r)
+	r := m.begin(&m.spare[0], m.keys[place])
+	r.place, m.spare = place, m.spare[1:]
 	return r
 }
 
 func (m *multi) done(r *reader) {
-	m.all()[r.key] = Result{Value: r.value, Err: r.err}
+	if read := m.o.typed; read != nil {
+		read.Results[r.place] = base.Result{Value: base.Value(r.value), Err: r.err}
+	} else {
+		m.all()[r.key] = Result{Value: r.value, Err: r.err}
+	}
 	m.record(r)
 	m.addEvent(&r.event)
 	if m.err == nil && isFailure(r.err) {
@@ -181,19 +218,25 @@ func (m *multi) count() {
 	}
 }
 
-// readAll reads keys from their owners all at once.
-func (m *multi) readAll(keys []string) {
+// readAll reads the keys from their owners all at once.
+func (m *multi) readAll() {
 	p, limit := m.path, m.path.o.RequestTimeout
-	read := m.o.read(p.o.Fencer != nil)
-	if !m.o.source && !m.o.direct && !m.check.WantsCopies && p.mayList(&read, len(keys)) {
-		keys, limit = p.router.ReadLists(m.ctx, p.readRequest("", &read, flagsValue), keys, p.lateLease, m.listed)
+	var rest []int
+	if read := m.o.read(p.o.Fencer != nil); !m.o.source && !m.o.direct && !m.check.WantsCopies && p.mayList(&read, len(m.keys)) {
+		rest, limit = p.router.ReadLists(m.ctx, p.readRequest("", &read, flagsValue), m.keys, p.lateLease, m.listed)
+	} else {
+		rest = indexes(len(m.keys))
 	}
 	listed := len(m.replied)
-	for _, key := range sorted(keys) {
-		m.add(key)
+	for _, place := range rest {
+		m.add(place)
 	}
+	slices.SortFunc(m.replied[listed:], byKey)
 	m.ask(m.replied[listed:], limit)
+	m.serveWholeHits()
 }
+
+func byKey(a, b *reader) int { return strings.Compare(a.key, b.key) }
 
 // decideAll leaves the readers in the order of their keys, as the loader gets them.
 func (m *multi) decideAll() {
@@ -209,7 +252,7 @@ func (m *multi) decideAll() {
 		}
 	}
 	m.replied = m.replied[:0]
-	slices.SortFunc(m.readers, func(a, b *reader) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(m.readers, byKey)
 }
 
 // next takes the outcomes that have arrived, and returns the loads that this call must run.
@@ -248,40 +291,6 @@ func (m *multi) leave() {
 	for _, r := range m.readers {
 		m.path.shared.leave(r)
 	}
-}
-
-var distinctSeed = maphash.MakeSeed()
-
-// distinct returns keys without repetitions, in any order. The result may be keys itself.
-func distinct(keys []string) []string {
-	if len(keys) <= conn.MaxBatch && !repeats(keys) {
-		return keys
-	}
-	return slices.Compact(sorted(keys))
-}
-
-// repeats reports whether one of at most maxBatch keys occurs twice. Unlike a map or a sorted copy, it needs no
-// memory.
-func repeats(keys []string) bool {
-	const slots = 2 * conn.MaxBatch
-	var table [slots]uint16 // the index of a key, plus 1
-	for i, key := range keys {
-		at := maphash.String(distinctSeed, key) % slots
-		for ; table[at] != 0; at = (at + 1) % slots {
-			if keys[table[at]-1] == key {
-				return true
-			}
-		}
-		table[at] = uint16(i + 1)
-	}
-	return false
-}
-
-// sorted returns a sorted copy.
-func sorted(keys []string) []string {
-	keys = slices.Clone(keys)
-	slices.Sort(keys)
-	return keys
 }
 
 // minList is the number of keys from which a GetMulti uses lists; two or three cost the same by lg.

@@ -135,7 +135,8 @@ func (u *uncacheableKeys) remove(key []byte) {
 func (u *uncacheableKeys) has(key string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return time.Now().Before(u.until[key])
+	until, known := u.until[key]
+	return known && time.Now().Before(until)
 }
 
 func isTooLarge(err error) bool {

@@ -50,12 +50,12 @@ const (
 
 // missedKey is a key that readers of this client wait for.
 type missedKey struct {
-	readers  map[*reader]struct{} // those without a result
-	loads    []*sharedLoad        // those whose loader has not returned
-	asks     int                  // how many requests for the key were parked
-	asking   bool                 // whether a request for the key is parked
-	lease    *Lease               // for the next load, or nil
-	hadCrowd bool                 // its map may have grown, so it is not used again
+	readers  readerSet     // those without a result
+	loads    []*sharedLoad // those whose loader has not returned
+	asks     int           // how many requests for the key were parked
+	asking   bool          // whether a request for the key is parked
+	lease    *Lease        // for the next load, or nil
+	hadCrowd bool          // its set may have grown, so it is not used again
 
 	succession succession
 }
@@ -71,6 +71,7 @@ type reader struct {
 
 	ctx            context.Context
 	key            string
+	place          int           // of the key in its call
 	came           time.Time     // before its first request
 	until          time.Time     // how long it waits for others; see maxLoads
 	lease          time.Duration // the requested length of a lease
@@ -87,6 +88,7 @@ type reader struct {
 	wake           chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
+	slot   int         // in its key's readerSet
 	asks   int         // those of its key when it entered
 	alone  bool        // begins a load at once, and shares it with nobody
 	wait   bool        // whether another reader holds the lease, and may fill the key
@@ -163,8 +165,8 @@ func (s *sharedReads) enter(r *reader, lease *Lease) {
 		k = s.newKey()
 		s.keys[r.key] = k
 	}
-	k.readers[r] = struct{}{}
-	k.hadCrowd = k.hadCrowd || len(k.readers) > 1
+	k.readers.add(r)
+	k.hadCrowd = k.hadCrowd || k.readers.len() > 1
 	r.asks = k.asks
 	k.grant(lease)
 }
@@ -175,7 +177,7 @@ func (s *sharedReads) newKey() *missedKey {
 		*k = missedKey{readers: k.readers, loads: k.loads}
 		return k
 	}
-	return &missedKey{readers: make(map[*reader]struct{})}
+	return new(missedKey)
 }
 
 // grant keeps a lease for the next load. Only the one with the highest token can be valid.
@@ -276,7 +278,7 @@ func (k *missedKey) begin(r *reader) *sharedLoad {
 	}
 	k.loads = append(k.loads, l)
 	l.join(r)
-	for other := range k.readers {
+	for other := range k.readers.all() {
 		if other.load == nil && l.accepts(other) {
 			l.join(other)
 		}
@@ -321,7 +323,7 @@ func (s *sharedReads) unshare(loads []*sharedLoad) {
 			continue
 		}
 		l.private = true
-		for r := range k.readers {
+		for r := range k.readers.all() {
 			if r.load == l && r != l.owner {
 				r.load = nil
 				l.leave()
@@ -350,7 +352,7 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 	k.succession.noteEnd(l, out)
 	out.by = l.owner
 	served := 0
-	for r := range k.readers {
+	for r := range k.readers.all() {
 		switch {
 		case r.load != nil && r.load != l:
 			continue
@@ -373,7 +375,7 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 
 func (k *missedKey) give(r *reader, out *outcome) {
 	r.result = out
-	delete(k.readers, r)
+	k.readers.remove(r)
 }
 
 // leave is called when the context of a reader has ended. It returns false if the reader must go on
@@ -391,7 +393,7 @@ func (s *sharedReads) leave(r *reader) bool {
 		}
 	}
 	k := s.keys[r.key]
-	delete(k.readers, r)
+	k.readers.remove(r)
 	k.replaceHeir(r)
 	s.tidy(r.key, k)
 	return true
@@ -399,7 +401,7 @@ func (s *sharedReads) leave(r *reader) bool {
 
 // tidy removes the state of a key that nobody wants any more.
 func (s *sharedReads) tidy(key string, k *missedKey) {
-	if len(k.readers) > 0 {
+	if k.readers.len() > 0 {
 		return
 	}
 	s.path.postRelease(k.lease)
@@ -460,7 +462,7 @@ func (s *sharedReads) asked(key string, sent time.Time, res *LeaseResult, err er
 		out = &outcome{err: failed}
 	}
 	served := 0
-	for r := range k.readers {
+	for r := range k.readers.all() {
 		cameBefore := r.came.Before(sent) || r.asks < k.asks // a simulated clock does not advance between the two
 		switch {
 		case r.load != nil, r.alone:

@@ -61,10 +61,7 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 		read.Results[0] = p.getTyped(ctx, read.Keys[0], &o, came)
 		return
 	}
-	results, _ := p.getMulti(ctx, read.Keys, nil, &o)
-	for i, key := range read.Keys {
-		read.Results[i] = base.Result{Value: base.Value(results[key].Value), Err: results[key].Err}
-	}
+	_, _ = p.getMulti(ctx, read.Keys, nil, &o) // each result has its error
 }
 
 func failAll(read *hook.Read, err error) {
@@ -144,7 +141,7 @@ func (r *reader) hasValue() bool {
 }
 
 func (k *call) decodeHit(r *reader) {
-	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, base.Value{Flags: r.reply.Flags, Data: r.reply.Value, Cached: true}); {
+	switch err := k.o.typed.Caller.Decode(k.ctx, r.place, base.Value{Flags: r.reply.Flags, Data: r.reply.Value, Cached: true}); {
 	case err == nil:
 	case r.hasEnded():
 		r.verdict.Skip(deps.Format)
@@ -163,7 +160,7 @@ func (k *call) decodeLoaded(r *reader) {
 	if out := r.result; out.by == r && !out.copied && out.decoded != nil { // it may share memory with the bytes
 		v.Unshared = out.decoded
 	}
-	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, v); {
+	switch err := k.o.typed.Caller.Decode(k.ctx, r.place, v); {
 	case err == nil:
 	case r.event.Result == ReadShared && !r.hasEnded():
 		r.done, r.reply, r.alone = false, LeaseResult{Status: UseSource}, true

@@ -29,16 +29,11 @@ func always() bool { return true }
 
 // retryWhile is retry that also ends if more returns false after a round.
 func (w *writePath) retryWhile(ctx context.Context, more func() bool, reqs []*protocol.Request, accept acceptFunc) []error {
-	return w.retryEach(ctx, func(*protocol.Request) bool { return more() }, reqs, accept)
-}
-
-// retryEach is retry that also ends if more returns false for all requests that have failed in a round.
-func (w *writePath) retryEach(ctx context.Context, more func(*protocol.Request) bool, reqs []*protocol.Request, accept acceptFunc) []error {
 	round := func(open []int, errs []error) { w.round(ctx, reqs, open, errs, accept) }
-	return w.retryRounds(ctx, len(reqs), func(i int) bool { return more(reqs[i]) }, round)
+	return w.retryRounds(ctx, len(reqs), func(int) bool { return more() }, round)
 }
 
-// retryRounds is retryEach for n requests that round sends.
+// retryRounds is retry for n requests that round sends. It also ends if more returns false for all that have failed in a round.
 func (w *writePath) retryRounds(ctx context.Context, n int, more func(i int) bool, round func(open []int, errs []error)) []error {
 	errs, open := make([]error, n), indexes(n)
 	for pauses := (routing.Backoff{}); ; {
@@ -67,9 +62,18 @@ func indexes(n int) []int {
 
 // round sends the open requests once, all at once.
 func (w *writePath) round(ctx context.Context, reqs []*protocol.Request, open []int, errs []error, accept acceptFunc) {
-	items := make([]routing.Item, len(open))
+	w.roundOf(ctx, func(i int) (*protocol.Request, []byte) { return reqs[i], nil }, open, errs, accept)
+}
+
+// requestFunc returns the request with the index i. With a key, several indexes may share one.
+type requestFunc func(i int) (_ *protocol.Request, key []byte)
+
+func (w *writePath) roundOf(ctx context.Context, request requestFunc, open []int, errs []error, accept acceptFunc) {
+	batch := routing.NewBatch(len(open), 0)
+	defer batch.Release()
+	items := batch.Items
 	for n, i := range open {
-		items[n].Request = reqs[i]
+		items[n].Request, items[n].Key = request(i)
 	}
 	w.router.DoWrites(ctx, items, w.o.RequestTimeout, nil)
 	for n, i := range open {

@@ -6,6 +6,7 @@ package cache_test
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"strconv"
 	"testing"
@@ -87,6 +88,22 @@ func TestAMissIsLight(t *testing.T) {
 	after := readRows(t, rows, 1000, count)
 	assert.LessOrEqual(t, int(after.Mallocs-before.Mallocs)/count, 62)
 	assert.LessOrEqual(t, int(after.TotalAlloc-before.TotalAlloc)/count, 4200)
+}
+
+func TestBatchesAreLight(t *testing.T) {
+	const count = 500
+	rows := cache.New(separateNode(t, 0), "row", func(_ context.Context, id string) (int, error) { return len(id), nil })
+	ids := make([]string, count)
+	for i := range ids {
+		ids[i] = fmt.Sprintf("%08x-0000-4000-8000-00000000000a", i)
+	}
+	hits := testing.AllocsPerRun(20, func() {
+		found, err := rows.GetMany(t.Context(), ids)
+		require.NoError(t, err)
+		require.Len(t, found, count)
+	})
+	assert.Less(t, hits, 2.2*count, "a hit needs its key and its value")
+	assert.Less(t, testing.AllocsPerRun(20, func() { require.NoError(t, rows.Invalidate(t.Context(), ids...)) }), count/10.0)
 }
 
 func TestACopyIsLight(t *testing.T) {

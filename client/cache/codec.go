@@ -64,6 +64,7 @@ func (s *settings) lacksMarkers(v *base.Value) bool {
 type decoded[V any] struct {
 	value   V
 	missing bool // there is no such row
+	isTaken bool // GetMany has returned the value
 	err     error
 }
 

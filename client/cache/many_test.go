@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -131,4 +132,43 @@ func TestBadRowDoesNotFailTheOthers(t *testing.T) {
 			require.ErrorIs(t, err, broken)
 		})
 	}
+}
+
+// The hits of a long list share a reader, so the verdict on one must not reach the next.
+func TestGetManyJudgesEachHit(t *testing.T) {
+	c := clienttest.New(t)
+	var loaded []int
+	numbers := cache.NewBatch(c, "number", func(_ context.Context, ids []int) (map[int][]int, error) {
+		loaded = append(loaded, ids...)
+		found := make(map[int][]int)
+		for _, id := range ids {
+			if id != 3 {
+				found[id] = []int{id}
+			}
+		}
+		return found, nil
+	})
+	ids := []int{0, 1, 2, 3, 4, 5, 6, 7, 2, 1}
+	want := map[int][]int{0: {0}, 1: {1}, 2: {2}, 4: {4}, 5: {5}, 6: {6}, 7: {7}}
+	requireLoads := func(wantLoaded ...int) {
+		t.Helper()
+		loaded = nil
+		found, err := numbers.GetMany(t.Context(), ids)
+		require.NoError(t, err)
+		require.Equal(t, want, found)
+		require.Equal(t, wantLoaded, loaded)
+	}
+	requireLoads(0, 1, 2, 3, 4, 5, 6, 7)
+	requireLoads()
+
+	require.NoError(t, numbers.Invalidate(t.Context(), 1, 4, 6))
+	_, err := c.Get(t.Context(), numbers.Key(1), func(context.Context, string) (client.Value, error) {
+		return client.Value{Data: []byte("[damaged")}, nil
+	})
+	require.NoError(t, err)
+	later := cache.New(c, "number", func(context.Context, int) ([]int, error) { return []int{-4}, nil }, cache.Version(1))
+	_, err = later.Get(t.Context(), 4)
+	require.NoError(t, err)
+	requireLoads(1, 4, 6)
+	requireLoads(4) // the value of the later release stays
 }

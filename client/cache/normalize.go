@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
@@ -39,15 +40,27 @@ func usual(id string) string {
 	if len(id) < len(time.RFC3339) {
 		return id
 	}
-	fields := strings.Split(id, keyformat.FieldSeparator)
-	for i, field := range fields {
-		if isUUID(field) {
-			fields[i] = strings.ToLower(field)
-		} else if t, err := time.Parse(time.RFC3339, field); err == nil && !strings.HasSuffix(field, "Z") {
-			fields[i] = t.UTC().Format(time.RFC3339Nano)
+	first, rest, hasMore := strings.Cut(id, keyformat.FieldSeparator)
+	usualFirst, usualRest := usualField(first), usual(rest)
+	switch {
+	case usualFirst == first && usualRest == rest:
+		return id
+	case hasMore:
+		return usualFirst + keyformat.FieldSeparator + usualRest
+	}
+	return usualFirst
+}
+
+func usualField(field string) string {
+	if isUUID(field) {
+		return strings.ToLower(field)
+	}
+	if len(field) > len(time.DateOnly) && field[len(time.DateOnly)] == 'T' && !strings.HasSuffix(field, "Z") { // a failure would allocate
+		if t, err := time.Parse(time.RFC3339, field); err == nil {
+			return t.UTC().Format(time.RFC3339Nano)
 		}
 	}
-	return strings.Join(fields, keyformat.FieldSeparator)
+	return field
 }
 
 func isUUID(s string) bool {
@@ -67,8 +80,9 @@ func (c *Cache[K, V]) isUnusual(id K) bool {
 	if c.normalize != nil {
 		return false
 	}
-	text := c.text(id)
-	return usual(text) != text
+	var room [protocol.MaxKey]byte
+	text, _ := c.keys.AppendID(room[:0], id)
+	return len(text) >= len(time.RFC3339) && usual(string(text)) != string(text)
 }
 
 // spellingsOf returns the ids of a name, and their usual spellings.

@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/distinct"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/throttle"
@@ -53,8 +54,8 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 	if err := r.result[0].Err; err != nil {
 		return none, err
 	}
-	r.keepCopy(0, &r.last)
-	return r.last.result()
+	r.keepCopy(0)
+	return r.decoded[0].result()
 }
 
 // GetMany returns the rows of many ids, and omits those that do not exist. With NewBatch, one call of the loader reads
@@ -112,8 +113,8 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	}
 	r := c.beginReading(ctx)
 	defer r.release()
-	r.Keys, r.ids, r.Results = keys, ids, make([]base.Result, len(keys))
-	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
+	places := r.setKeys(keys, ids)
+	r.InCaller = true
 	r.WantsCopies = near && len(unwanted) < len(keys)
 	if warm != nil {
 		r.Plan = admission.Fill
@@ -125,9 +126,13 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 		delete(r.Copies, key)
 	}
 	for i, id := range ids {
-		value, err := r.take(ctx, i)
+		place := i
+		if places != nil {
+			place = places[i]
+		}
+		value, err := r.take(ctx, place)
 		add(id, value, err)
-		if warm != nil && near && r.Results[i].Value.Cached && r.Copies[keys[i]] == nil {
+		if warm != nil && near && r.Results[place].Value.Cached && r.Copies[keys[i]] == nil {
 			warm.uncopied = append(warm.uncopied, id)
 		}
 	}
@@ -138,17 +143,15 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 type reading[K comparable, V any] struct {
 	hook.Read
 	c        *Cache[K, V]
-	ids      []K  // for each key
-	isReused bool // its context will serve another request
-
-	decoded map[string]decoded[V] // the values of GetMany
-	idOf    func(key string) K    // made for the first hit that has generations
+	ids      []K          // for each key
+	decoded  []decoded[V] // likewise
+	isReused bool         // its context will serve another request
 
 	// The memory of Get.
 	key    [1]string
 	id     [1]K
 	result [1]base.Result
-	last   decoded[V]
+	value  [1]decoded[V]
 }
 
 func (c *Cache[K, V]) beginReading(ctx context.Context) *reading[K, V] {
@@ -172,8 +175,21 @@ func (c *Cache[K, V]) beginReadingOne(ctx context.Context, key string, id K) *re
 	r := c.beginReading(ctx)
 	r.Keys = append(r.key[:0], key)
 	r.ids = append(r.id[:0], id)
-	r.Results = r.result[:]
+	r.Results, r.decoded = r.result[:], r.value[:]
 	return r
+}
+
+// setKeys takes the keys of GetMany. If some repeat, it returns the place of each among Keys. The last id of a key counts.
+func (r *reading[K, V]) setKeys(keys []string, ids []K) (places []int) {
+	r.ids = ids
+	if r.Keys, places = distinct.Keys(keys); places != nil {
+		r.ids = make([]K, len(r.Keys))
+		for i, place := range places {
+			r.ids[place] = ids[i]
+		}
+	}
+	r.Results, r.decoded = make([]base.Result, len(r.Keys)), make([]decoded[V], len(r.Keys))
+	return places
 }
 
 func (r *reading[K, V]) release() {
@@ -209,40 +225,35 @@ func idsByKey[K comparable](keys []string, ids []K) func(key string) K {
 	return func(key string) K { return byKey[key] }
 }
 
-func (r *reading[K, V]) Decode(ctx context.Context, key string, v base.Value) error {
+func (r *reading[K, V]) Decode(ctx context.Context, place int, v base.Value) error {
 	if r.c.dependencies != nil && v.IsHit() {
-		if r.idOf == nil {
-			r.idOf = idsByKey(r.Keys, r.ids)
-		}
-		if err := r.c.checkGenerations(r.idOf(key), &v); err != nil {
+		if err := r.c.checkGenerations(retain.Value(r.ids[place]), &v); err != nil {
 			return err
 		}
 	}
 	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
 	case d.err == hook.ErrRival && v.IsHit():
-		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(key))) // even a strict client must get through a deploy
+		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(r.Keys[place]))) // even a strict client must get through a deploy
 		return d.err
 	case d.err != nil:
 		return d.err
-	case r.decoded != nil:
-		r.decoded[key] = d
 	default:
-		r.last = d
+		r.decoded[place] = d
 	}
 	return nil
 }
 
 // take returns a result of GetMany. Another spelling of the same id gets a value of its own.
-func (r *reading[K, V]) take(ctx context.Context, i int) (none V, _ error) {
-	if err := r.Results[i].Err; err != nil {
+func (r *reading[K, V]) take(ctx context.Context, place int) (none V, _ error) {
+	if err := r.Results[place].Err; err != nil {
 		return none, err
 	}
-	d, first := r.decoded[r.Keys[i]]
-	delete(r.decoded, r.Keys[i])
-	if first {
-		r.keepCopy(i, &d)
+	d := &r.decoded[place]
+	if d.isTaken {
+		*d = decodeWithin[V](ctx, &r.c.settings, r.Results[place].Value)
 	} else {
-		d = decodeWithin[V](ctx, &r.c.settings, r.Results[i].Value)
+		r.keepCopy(place)
 	}
+	d.isTaken = true
 	return d.result()
 }

@@ -93,12 +93,15 @@ func (c *Cache[K, V]) name(ids []K, tags []string) *name {
 	if c.err != nil {
 		return n
 	}
+	var all texts
+	var room [protocol.MaxKey]byte
+	n.ids = make([]string, 0, len(ids))
 	for _, id := range ids {
 		for _, id := range slices.Compact([]K{id, c.normal(id)}) {
-			if text, err := c.keys.AppendID(nil, id); err != nil {
+			if text, err := c.keys.AppendID(room[:0], id); err != nil {
 				n.err = err
 			} else {
-				n.ids = append(n.ids, string(text))
+				n.ids = append(n.ids, all.add(text, len(ids)-len(n.ids)))
 			}
 		}
 	}

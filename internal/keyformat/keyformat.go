@@ -64,12 +64,15 @@ func AppendPrefix(dst []byte, kind, tenant string) []byte {
 
 // Key returns the key for a prefix followed by an escaped id: those bytes, or their hash if they are too long. kind is a result of Kind.
 // Unless it hashes, it allocates only the result.
-func Key(kind string, prefixAndID []byte) string {
+func Key(kind string, prefixAndID []byte) string { return string(Shortened(kind, prefixAndID)) }
+
+// Shortened is Key that returns its argument, unless that is too long.
+func Shortened(kind string, prefixAndID []byte) []byte {
 	if len(prefixAndID) > MaxKey {
 		sum := sha256.Sum256(prefixAndID)
-		return HashedPrefix(kind) + hex.EncodeToString(sum[:])
+		return hex.AppendEncode([]byte(HashedPrefix(kind)), sum[:])
 	}
-	return string(prefixAndID)
+	return prefixAndID
 }
 
 // HashedPrefix begins the long keys of a kind, for all tenants.

@@ -165,7 +165,7 @@ func (k *Call) Release() {
 	if cap(req) > maxKept {
 		req = nil
 	}
-	if n := cap(replies); n == 1 || n > MaxBatch {
+	if n := cap(replies); n == 1 || n > 2*MaxBatch { // append rounds up
 		replies = nil
 	}
 	clear(k.Replies)

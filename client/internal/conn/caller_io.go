@@ -3,6 +3,7 @@ package conn
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 )
@@ -37,13 +38,24 @@ const (
 // Exchange is Submit for a caller that waits for nothing else. If the connection is idle and its loop
 // rests, the caller writes the request and reads the reply. If that takes longer than about restTime,
 // the loop takes over, and the caller can notice the end of its context.
+//
+// A caller who comes after a pause only writes. The loop does not rest for such calls, because each rest costs wake-ups too.
 func (c *Conn) Exchange(ctx context.Context, k *Call) error {
-	if !c.startAlone(k) {
+	writes, reads := c.startAlone(ctx, k)
+	if !writes {
 		err := c.Submit(ctx, k)
 		if k.Urgent {
 			c.Flush()
 		}
 		return err
+	}
+	if !reads {
+		_, err := c.nc.Write(c.out)
+		c.writer.Unlock()
+		if err != nil {
+			c.fail(fmt.Errorf("write: %w", err))
+		}
+		return nil
 	}
 	_, err := c.lone.Write(k.req)
 	c.writer.Unlock()
@@ -63,22 +75,29 @@ func (c *Conn) Exchange(ctx context.Context, k *Call) error {
 	return nil
 }
 
-// startAlone makes the caller the writer and the reader, if nobody else is.
-func (c *Conn) startAlone(k *Call) bool {
-	if len(k.req) > maxAlone || k.park > 0 {
-		return false
+// startAlone makes the caller the writer if the connection is idle, and also the reader if nobody else is.
+func (c *Conn) startAlone(ctx context.Context, k *Call) (writes, reads bool) {
+	if len(k.req) > maxAlone || k.park > 0 || ctx.Err() != nil {
+		return false, false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.err != nil || c.mu.reading != byNobody || c.Load() > 0 || !c.writer.TryLock() {
-		return false
+	reads = c.mu.reading == byNobody
+	afterPause := c.mu.reading == byLoop && k.Began.Sub(c.mu.lastBegan) > restTime
+	if c.mu.err != nil || !reads && !afterPause || c.Load() > 0 || !c.writer.TryLock() {
+		return false, false
 	}
 	c.startLocked(k)
 	k.send()
 	c.mu.inflight.push(k)
+	if afterPause {
+		c.mu.afterPause = true
+		c.out = append(c.out[:0], k.req...) // the loop may end the call before it is written
+		return true, false
+	}
 	c.mu.alone++
 	c.readLocked(byCaller)
-	return true
+	return true, true
 }
 
 // idleLocked reports whether nothing is left to do for the goroutine that reads.

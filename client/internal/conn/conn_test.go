@@ -163,3 +163,29 @@ func TestSilenceAfterLateWrite(t *testing.T) {
 	require.ErrorIs(t, <-got, os.ErrDeadlineExceeded)
 	require.False(t, on.Alive())
 }
+
+func TestACallerAfterAPauseWritesItself(t *testing.T) {
+	f, s := newFactory(), newServer(t)
+	_, on := connect(t, f, s)
+	hasWritten := func() bool {
+		on.mu.Lock()
+		defer on.mu.Unlock()
+		return on.mu.afterPause && on.mu.reading == byLoop
+	}
+	for i := range 2 * calmReplies {
+		time.Sleep(2 * restTime)
+		require.NoError(t, read(t.Context(), f, on, fmt.Sprint("k", i)))
+		require.True(t, hasWritten())
+	}
+
+	ended, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(4*restTime, cancel)
+	time.Sleep(2 * restTime)
+	require.ErrorIs(t, read(ended, f, on, "slow"), context.Canceled)
+	close(s.release)
+	require.NoError(t, read(t.Context(), f, on, "next"))
+
+	time.Sleep(2 * restTime)
+	_ = read(ended, f, on, "late") // the writer may be faster than its caller's departure
+	require.False(t, hasWritten(), "the context had ended")
+}

@@ -108,7 +108,7 @@ func (c *Conn) match(arrived []arrival) (n int, err error) {
 		}
 	}
 	switch {
-	case ended > 1, len(c.mu.pending) > 0, more > 1, more == 1 && c.mu.inflight.head().matched == 0:
+	case ended > 1, c.mu.afterPause, len(c.mu.pending) > 0, more > 1, more == 1 && c.mu.inflight.head().matched == 0:
 		c.receiver.calm = 0
 	case ended == 1:
 		c.receiver.calm++

@@ -17,7 +17,7 @@ type Read struct {
 	Source  *deps.Source
 	Payoff  *admission.Kind
 	Caller  Caller
-	Keys    []string
+	Keys    []string      // without repetitions
 	Results []base.Result // receives a result for each key
 
 	Plan    admission.Plan  // if the caller has decided
@@ -56,8 +56,8 @@ type Caller interface {
 	// Loader returns the function that reads the database. With later, it is for CheckFreshness, which calls it after the read has ended; the
 	// result may then be nil.
 	Loader(later bool) base.Loader
-	// Decode takes a hit or a loaded value. The last value that it accepts for a key is the key's result.
-	Decode(ctx context.Context, key string, v base.Value) error
+	// Decode takes a hit or a loaded value for Keys[place]. The last value that it accepts for a key is the key's result.
+	Decode(ctx context.Context, place int, v base.Value) error
 }
 
 // Comparer is a Caller that compares values for CheckFreshness. Its result may outlive the read.

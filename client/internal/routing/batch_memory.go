@@ -10,7 +10,7 @@ import (
 )
 
 // maxPooledItems keeps the memory of large batches out of the pools.
-const maxPooledItems = 64
+const maxPooledItems = 1024
 
 // Batch is reusable memory for the items of one DoAll, and for their requests. The router keeps no pointer to either: it encodes a
 // request before it queues it, and copies what a late reply needs.
@@ -31,7 +31,7 @@ func NewBatch(items, requests int) *Batch {
 
 // Release gives the memory back. Keys and values stay valid, because they are no part of it.
 func (b *Batch) Release() {
-	if len(b.Items) > maxPooledItems {
+	if max(len(b.Items), len(b.Requests)) > maxPooledItems {
 		return
 	}
 	clear(b.Items)

@@ -19,9 +19,10 @@ import (
 // an lg with the flag n, for a key chosen at random. If that key has moved, the reply names the new owner, and
 // the client gets the new shard map.
 type list struct {
-	route route
-	on    *conn.Conn // nil if lg must read the keys
-	call  *conn.Call
+	route  route
+	on     *conn.Conn // nil if lg must read the keys
+	call   *conn.Call
+	places []int // of its keys, among those of ReadLists
 }
 
 // lists are the lists of one call of ReadLists.
@@ -34,34 +35,38 @@ type lists struct {
 	due    time.Time // the end of limit
 	until  time.Time // see route
 
+	keys []string
 	open []*list // not sent yet, one for each node
 	sent []*list
-	rest []string // the keys that lg must read
+	rest []int // the places of the keys that lg must read
 
 	name [protocol.MaxKey]byte // memory for a key with its namespace
 }
 
-// Listed takes the reply for a key of a list, or the reason why there is none. The reply is valid only during the call.
-type Listed func(key string, on *conn.Conn, sent time.Time, rep *conn.Reply, err error)
+// Listed takes the reply for the key at a place, or the reason why there is none. The reply is valid only during the call.
+type Listed func(place int, on *conn.Conn, sent time.Time, rep *conn.Reply, err error)
 
-// ReadLists reads keys as the request lg would. It returns the keys that the caller must still read with lg, and the time that is left for that.
-func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []string, left time.Duration) {
+// ReadLists reads keys as the request lg would. It returns the places of those that the caller must still read with lg, and the time
+// that is left for that.
+func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []int, left time.Duration) {
 	var w route
 	began, limit := time.Now(), rt.leaveTime(ctx, lg, rt.config.RequestTimeout, &w)
-	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, due: began.Add(limit), until: w.until}
-	s.read(keys, each)
+	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, due: began.Add(limit), until: w.until, keys: keys}
+	s.read(each)
 	return s.rest, max(time.Until(s.due), 0)
 }
 
-func (s *lists) read(keys []string, each Listed) {
+func (s *lists) read(each Listed) {
 	t := s.router.table.Load()
-	first := rand.IntN(len(keys))
+	first := rand.IntN(len(s.keys))
 	longest := protocol.MaxKey - len(t.namespace) // Options.Namespace is plain
-	for _, part := range [][]string{keys[first:], keys[:first]} {
-		for _, key := range part {
-			if len(key) > longest || !protocol.PlainKey([]byte(key)) || !s.add(t, key) {
-				s.rest = append(s.rest, key)
-			}
+	for i := range s.keys {
+		place := first + i
+		if place >= len(s.keys) {
+			place -= len(s.keys)
+		}
+		if key := s.keys[place]; len(key) > longest || !protocol.PlainKey([]byte(key)) || !s.add(t, place) {
+			s.rest = append(s.rest, place)
 		}
 	}
 	alone := len(s.open) == 1 && len(s.sent) == 0
@@ -74,8 +79,8 @@ func (s *lists) read(keys []string, each Listed) {
 }
 
 // add adds a key to the list of its owner.
-func (s *lists) add(t *table, key string) bool {
-	n := t.nodes[0]
+func (s *lists) add(t *table, place int) bool {
+	key, n := s.keys[place], t.nodes[0]
 	if t.owners != nil {
 		n = t.owners[shard.Of(append(append(s.name[:0], t.namespace...), key...), t.shards)]
 	}
@@ -93,10 +98,11 @@ func (s *lists) add(t *table, key string) bool {
 			k.Release()
 			return false
 		}
-		l.call = k
+		l.call, l.places = k, make([]int, 0, min(len(s.keys), conn.MaxBatch))
 	} else {
 		l.call.AddKey(key)
 	}
+	l.places = append(l.places, place)
 	if l.call.Full() {
 		s.send(l, false)
 	}
@@ -136,7 +142,7 @@ func (s *lists) send(l *list, alone bool) {
 		submit = full.on.Exchange
 	}
 	if submit(s.ctx, full.call) != nil {
-		s.rest = append(s.rest, full.call.Names...)
+		s.rest = append(s.rest, full.places...)
 		full.call.Release()
 		return
 	}
@@ -155,17 +161,17 @@ func (s *lists) receive(l *list, each Listed) {
 	} else {
 		again = rt.shouldRetry(s.ctx, &l.route, true, l.on, err)
 	}
-	for i, key := range k.Names {
+	for i, place := range l.places {
 		switch {
 		case i >= arrived && !again:
-			each(key, l.on, began, nil, err)
+			each(place, l.on, began, nil, err)
 		case i >= arrived, k.Replies[i].Code == protocol.CodeLValue, k.Replies[i].Code.Failed():
-			s.rest = append(s.rest, key)
+			s.rest = append(s.rest, place)
 		case k.Replies[i].Code == protocol.CodeMV:
 			rt.followMove(&l.route, &k.Replies[i])
-			s.rest = append(s.rest, key)
+			s.rest = append(s.rest, place)
 		default:
-			each(key, l.on, began, &k.Replies[i], nil)
+			each(place, l.on, began, &k.Replies[i], nil)
 		}
 	}
 	if err == nil {
