@@ -113,6 +113,8 @@ func TestTheDSNComesFromAFileOrTheEnvironment(t *testing.T) {
 	require.NoError(t, err, out)
 	out, err = ctl([]string{"LEASECTL_MYSQL=ignored"}, "--postgres-file", fileWith("\ufeff"+w.dsn+"\r\n"))
 	require.NoError(t, err, out)
+	out, err = ctl([]string{"LEASECTL_POSTGRES=" + w.dsn}, "--postgres", "")
+	require.Error(t, err, "an unset variable of a script chooses no other database: %s", out)
 	out, _ = ctl([]string{"LEASECTL_POSTGRES=" + w.dsn, "LEASECTL_MYSQL=other"})
 	require.Contains(t, out, "set only one of")
 	out, _ = ctl(nil, "--postgres-file", fileWith("first-secret\nsecond-secret"))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -15,7 +16,10 @@ import (
 )
 
 // DatabaseFlags are the flags that select a database.
-type DatabaseFlags struct{ database.Options }
+type DatabaseFlags struct {
+	database.Options
+	command *cobra.Command
+}
 
 // The environment variables with a DSN, for a command that has none of the flags.
 const (
@@ -32,6 +36,7 @@ func (f *DatabaseFlags) Register(c *cobra.Command) {
 
 // RegisterServers adds only the flags for PostgreSQL and MySQL.
 func (f *DatabaseFlags) RegisterServers(c *cobra.Command) {
+	f.command = c
 	add := func(dsn *string, name, usage, variable string) {
 		c.Flags().StringVar(dsn, name, "", usage+"; or set "+variable)
 		c.Flags().Func(name+"-file", "read the DSN of --"+name+" from `FILE`", func(path string) (err error) {
@@ -55,9 +60,10 @@ func readDSN(path string) (string, error) {
 	return dsn, nil
 }
 
-// UseEnvironment takes the DSN from the environment, unless a flag names a database.
+// UseEnvironment takes the DSN from the environment, unless a flag is given. An empty one counts too, because a script whose variable
+// is unset must not reach another database.
 func (f *DatabaseFlags) UseEnvironment() error {
-	if f.Given() > 0 {
+	if f.Given() > 0 || f.command != nil && slices.ContainsFunc([]string{"postgres", "mysql", "sqlite"}, f.command.Flags().Changed) {
 		return nil
 	}
 	f.Postgres = os.Getenv(postgresVariable)

@@ -53,7 +53,7 @@ The exit code is 0 if there are no findings, 1 if there are findings or the node
 				return err
 			}
 			var fence *database.Source
-			if db != (cli.DatabaseFlags{}) {
+			if db.Options != (database.Options{}) {
 				if fence, err = db.Open(); err != nil {
 					return err
 				}
