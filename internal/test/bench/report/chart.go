@@ -86,6 +86,8 @@ func chart(market goBenchmark) string {
 		p.draw(&w, market)
 		w.WriteString("</g>\n")
 	}
+	w.printf(`<text x="%d" y="%d" text-anchor="end" font-size="12" fill="#59636e">`, width-12, height-10)
+	w.printf("Leasecache %s</text>\n", html.EscapeString(market.origin.String()))
 	return w.String() + "</svg>\n"
 }
 
@@ -114,7 +116,7 @@ func (p panel) draw(w *writer, market goBenchmark) {
 
 // chartText has the figures of the chart for readers who cannot see it.
 func chartText(market goBenchmark) string {
-	var lines []string
+	lines := []string{"Leasecache " + market.origin.String() + "."}
 	for _, p := range panels {
 		var values []string
 		for _, b := range p.bars(market) {
