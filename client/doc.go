@@ -92,10 +92,15 @@
 //
 // The client and the packages below it copy each string that they keep beyond a call, so a caller may overwrite the
 // string's memory afterwards, as Fiber does. In an id or an argument, they do not copy the slices and maps of a
-// struct, and follow a pointer only to a string.
+// struct, and follow a pointer only to a string. The loader then gets a pointer to a copy. For the sake of enumerations,
+// such a pointer stays as it is if it has methods, if it is in a type with MarshalText, or if it is unexported in a type
+// with methods. In all these cases, and in a loader's closure, clone a string that comes from a request.
 //
 // A context cannot be copied, and the client may read its values after the call has returned. So pass
-// c.Request.Context() with gin, c.UserContext() with Fiber 2, and c.Context() with Fiber 3.
+// c.Request.Context() with gin, c.UserContext() with Fiber 2, and c.Context() with Fiber 3. Never pass c itself, Fiber 2's
+// c.Context() or Fiber 3's c.RequestCtx(). Typed caches recognize gin's c, and end a load with its caller then, as they do for a tenant.
+// Other reads rely on this rule alone: those of this package, of CheckFreshness, and of a cache without a tenant, also if
+// it reads a tenant's cache or that reads it.
 //
 // # Goroutines
 //

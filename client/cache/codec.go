@@ -42,6 +42,9 @@ func Gob() Option {
 //		func(data []byte, m any) error { return proto.Unmarshal(data, m.(proto.Message)) },
 //	)
 //
+// Messages need that codec if they have unknown fields or extensions, or are opaque, the default from edition 2024 on. Never use
+// AllowLoss for those. It takes one message, so put a list into a message.
+//
 // The codec also gets values of type []byte, so it can encrypt them. That needs a fingerprint: with NoFingerprint they are not cached,
 // and a store refuses to write them. A named type such as `type Secret []byte` always works.
 func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, into any) error) Option {

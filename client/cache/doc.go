@@ -23,7 +23,8 @@
 // for its own value, also through other loaders, gets client.ErrInvalid.
 //
 // A Get whose context ends returns at once. Its loader may continue, so it must not use anything that the caller closes
-// after Get, and must choose its row only by the id and [TenantOf].
+// after Get, and must choose its row only by the id and [TenantOf]. When the last caller of a load has left, its result is
+// dropped, even if the loader uses context.WithoutCancel. Callers that have come after its beginning do not keep it going.
 //
 // A panic of a loader becomes an error that wraps [ErrPanic] and includes the stack. Custom codecs (see [Codec]) run in
 // a goroutine, so that Get can be cancelled; that costs one goroutine for each hit. JSON and gob decode in the caller's
