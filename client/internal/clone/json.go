@@ -38,7 +38,8 @@ type jsonPlans map[reflect.Type]*plan
 
 var (
 	unknown   = &plan{look: func(reflect.Value) bool { return false }}
-	dropped   = &plan{look: reflect.Value.IsZero}
+	dropped   = &plan{look: func(v reflect.Value) bool { return v.IsZero() && clearSigns(v) }}
+	omitsZero = &plan{look: clearSigns}
 	validText = &plan{look: func(v reflect.Value) bool { return utf8.ValidString(v.String()) }}
 
 	timeType = reflect.TypeFor[time.Time]()
@@ -139,6 +140,10 @@ func (all jsonPlans) ofStruct(t reflect.Type, names map[string]bool) *plan {
 			names[name] = true
 			place.plan = all.of(f.Type)
 			place.omitsEmpty = strings.Contains(options, "omitempty") && (kind == reflect.Slice || kind == reflect.Map)
+			isFloat, isComposite := kind == reflect.Float32 || kind == reflect.Float64, kind == reflect.Struct || kind == reflect.Array
+			if isFloat && options != "" || isComposite && strings.Contains(options, "omitzero") {
+				p.fields = append(p.fields, field{index: place.index, plan: omitsZero})
+			}
 		}
 		if place.plan != nil {
 			p.fields = append(p.fields, place)
@@ -169,6 +174,14 @@ func (all jsonPlans) documents(t reflect.Type) func(reflect.Value) bool {
 		v.Set(held)
 		return ok
 	}
+}
+
+// clearSigns takes a field that JSON omits if it is zero. A negative zero is one too, and returns without its sign.
+func clearSigns(v reflect.Value) bool {
+	if v.IsZero() {
+		typeinfo.Exposed(v).SetZero()
+	}
+	return true
 }
 
 // keepsTime gives a time the form in which JSON returns it.

@@ -122,7 +122,7 @@ func randomize(r *rand.Rand, v reflect.Value, depth int) {
 	case v.CanUint():
 		v.SetUint(r.Uint64())
 	case v.CanFloat():
-		v.SetFloat(r.NormFloat64() * pick(r, 1, 1e30, 1e-30))
+		v.SetFloat(r.NormFloat64() * pick(r, 0, 1, 1e30, 1e-30))
 	case kind == reflect.String:
 		v.SetString(pick(r, "a", "1", "B", "é", "<\u2028\x00\ufffd", "\xff"))
 	case kind == reflect.Interface && t.NumMethod() == 0:
@@ -176,6 +176,7 @@ func TestThroughJSONEqualsDecoding(t *testing.T) {
 			copied++
 			require.NoError(t, json.Unmarshal(text, decoded.Interface()), "%v: %s", typ, text)
 			require.True(t, reflect.DeepEqual(decoded.Elem().Interface(), own.Interface()), "%v: %s is not %#v", typ, text, own)
+			require.Equal(t, strings.Count(fmt.Sprint(decoded.Elem()), "-0"), strings.Count(fmt.Sprint(own), "-0"), "%v: %s", typ, text)
 			lost, retyped := compare.Values(value.Interface(), decoded.Interface(), nil)
 			repairs, err := exact.Diff(value.Interface(), decoded.Interface(), nil)
 			require.NoError(t, errors.Join(lost, retyped, err), "%v: %s", typ, text)
