@@ -35,11 +35,14 @@ func (s *Server) guard(routes http.Handler) http.Handler {
 		}
 		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
 		if refusal != nil {
-			record := audit.Refusal
-			if fromDashboard(r) && refusal.status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" {
+			record, event := audit.Refusal, "access denied"
+			switch {
+			case refusal.status == http.StatusServiceUnavailable:
+				record, event = audit.Act, "cannot check a login yet"
+			case fromDashboard(r) && refusal.status == http.StatusUnauthorized && r.Header.Get("Authorization") == "":
 				record = audit.Act // that is how the page learns to show its form, and no sign of a problem
 			}
-			record("access denied", user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
+			record(event, user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
 			s.refuse(w, r, user, refusal)
 			return
 		}
