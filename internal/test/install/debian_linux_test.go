@@ -33,7 +33,7 @@ func TestThreeNodes(t *testing.T) {
 
 	require.Regexp(t, `(?m)^shop .*\bfence\b`, desk.run(asAdmin+"leasectl user list"), "without it, keys stay in doubt")
 	ann := desk.addUser(asAdmin + page("Open the dashboard"))
-	desk.await("curl -fsS --cacert ca/ca.crt --user ann:" + ann.secret + " https://cache1:11212/")
+	desk.await("curl -fsS --cacert ca/ca.crt --user ann:" + ann.secret + " https://cache1:11212/ https://cache1:11212/api/v1/overview")
 	require.Contains(t, desk.run("man leasecache-deploy"), "CA-DIR")
 
 	// A wrong run of the script changes nothing.

@@ -143,7 +143,9 @@ func TestExposedNode(t *testing.T) {
 		{"", "", "http://" + health + "/metrics", "", 400},
 		{ca.Admin, "", "https://" + health + "/api/v1/status", "", 404},
 		{"", "", admin + "status", "", 401},
-		{"", "", p.URL("/"), "", 401},
+		{"", "", p.URL("/"), "", 200}, // the form for the login
+		{"", "", admin + "overview?server=", "", 401},
+		{"", "", admin + "key?key=shop:1&server=", "", 401},
 		{ca.Node, "", admin + "status", "", 401},
 		{ca.Admin, "ann:wrong", admin + "status", "", 401},
 		{"", "ann:" + secret, admin + "status", "", 200},
