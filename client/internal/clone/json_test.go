@@ -75,7 +75,7 @@ type (
 var leaves = []any{
 	false, 0, int8(0), uint64(0), float32(0), 0.0, "", []byte{}, [2]byte{}, time.Time{}, time.Second, json.Number(""),
 	json.RawMessage{}, net.IP{}, big.Int{}, sql.NullString{}, sql.NullTime{}, code(""), sometimes(0), small(0),
-	new(embedding), shadowing{}, optional{}, private{}, tree{}, []any{}, []error{},
+	new(embedding), shadowing{}, optional{}, private{note: nil}, tree{}, []any{}, []error{},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
