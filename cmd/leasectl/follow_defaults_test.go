@@ -115,6 +115,8 @@ func TestTheDSNComesFromAFileOrTheEnvironment(t *testing.T) {
 	require.NoError(t, err, out)
 	out, err = ctl([]string{"LEASECTL_POSTGRES=" + w.dsn}, "--postgres", "")
 	require.Error(t, err, "an unset variable of a script chooses no other database: %s", out)
+	out, err = ctl([]string{"LEASECTL_POSTGRES=" + w.dsn}, "--postgres=", "--mysql=") // as the systemd unit does
+	require.NoError(t, err, out)
 	out, _ = ctl([]string{"LEASECTL_POSTGRES=" + w.dsn, "LEASECTL_MYSQL=other"})
 	require.Contains(t, out, "set only one of")
 	out, _ = ctl(nil, "--postgres-file", fileWith("first-secret\nsecond-secret"))

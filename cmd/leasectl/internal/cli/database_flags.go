@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -61,9 +60,10 @@ func readDSN(path string) (string, error) {
 }
 
 // UseEnvironment takes the DSN from the environment, unless a flag is given. An empty one counts too, because a script whose variable
-// is unset must not reach another database.
+// is unset must not reach another database. The follower's systemd unit passes the flags of both servers, which chooses neither.
 func (f *DatabaseFlags) UseEnvironment() error {
-	if f.Given() > 0 || f.command != nil && slices.ContainsFunc([]string{"postgres", "mysql", "sqlite"}, f.command.Flags().Changed) {
+	has := func(name string) bool { return f.command != nil && f.command.Flags().Changed(name) }
+	if f.Given() > 0 || has("postgres") != has("mysql") || has("sqlite") {
 		return nil
 	}
 	f.Postgres = os.Getenv(postgresVariable)
