@@ -51,6 +51,9 @@ func checkUnit(t *testing.T, m *machine, page func(string) string) {
 	m.talk("version")
 	require.Equal(t, pid, m.service("MainPID"))
 
+	// With this, the plain value below shows that a stop of the unit can save.
+	m.run(`echo 'warm-restart = "15m"' | sudo tee -a /etc/leasecache/leasecached.toml`)
+
 	// QUIT and ABRT crash the Go runtime in the same way as a panic does.
 	for i, signal := range []string{"KILL", "QUIT", "ABRT"} {
 		m.run("sudo systemctl kill --signal=" + signal + " leasecached")

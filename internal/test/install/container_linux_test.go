@@ -16,6 +16,8 @@ func TestContainer(t *testing.T) {
 	shop := m.addUser(page("Certificates") + page("Run a node") + page("The first user"))
 	require.Contains(t, m.run("cat /proc/$(sudo docker inspect --format '{{.State.Pid}}' leasecache)/status"), "Uid:\t65532")
 	shop.writes(m, "cache1")
+	m.run(`sudo docker run --rm --network host --user "$(id -u):$(id -g)" -v "$PWD/ca/admin:/tls:ro" --entrypoint leasectl ` +
+		"localhost/leasecache --server localhost:11212 --tls-dir /tls durable add shop:")
 
 	first := m.run("cat ca/n1/tls.crt")
 	m.run(page("Renew the certificates"))

@@ -94,8 +94,9 @@ func TestDebian(t *testing.T) {
 	m.run(page("A node for this machine"))
 	require.Equal(t, "leasecache 700", m.run("stat -c '%U %a' /var/lib/leasecache"))
 	require.Equal(t, "STORED", m.talk("set k 0 0 4", "kept"))
+	m.run("leasectl durable add k")
 
-	// Settings and values outlive a removal. Nothing outlives a purge.
+	// Settings and durable values outlive a removal. Nothing outlives a purge.
 	m.run(page("Remove"))
 	require.Equal(t, "inactive", m.service("ActiveState"))
 	m.run(page("Install") + page("A node for this machine") + "test -S /run/leasecached/socket")
