@@ -98,8 +98,8 @@
 //
 // A context cannot be copied, and the client may read its values after the call has returned. So pass
 // c.Request.Context() with gin, c.UserContext() with Fiber 2, and c.Context() with Fiber 3. Never pass c itself, Fiber 2's
-// c.Context() or Fiber 3's c.RequestCtx(). Typed caches recognize gin's c, and end a load with its caller then, as they do for a tenant.
-// Other reads rely on this rule alone: those of this package, of CheckFreshness, and of a cache without a tenant, also if
+// c.Context() or Fiber 3's c.RequestCtx(). Typed caches recognize gin's c, and end a load with its caller then, as they do for a
+// tenant. Other reads rely on this rule alone: those of this package, of CheckFreshness, and of a cache without a tenant, also if
 // it reads a tenant's cache or that reads it.
 //
 // # Goroutines

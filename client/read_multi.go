@@ -149,7 +149,8 @@ func (m *multi) listed(place int, on *conn.Conn, sent time.Time, rep *conn.Reply
 }
 
 // serveWholeHits applies the rules to the hits without parts. Their verdicts need no request, so they share one reader, one after
-// the other. A hit that cannot be used gets its own, and is judged again with the others. Decoding takes time, so all requests come first.
+// the other. A hit that cannot be used gets its own, and is judged again with the others. Decoding takes time, so all requests
+// come first.
 func (m *multi) serveWholeHits() {
 	if len(m.wholeHits) == 0 {
 		return

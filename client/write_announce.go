@@ -93,25 +93,26 @@ func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.keysDue = 
 //
 // The function is a write function all the same:
 //
-//   - It may run again, and a handler that does so finds its request's body empty. Its time is limited, and its misses share no loads.
+//   - It may run again, and a handler that does so finds its request's body empty. Its time is limited, and its misses share no
+//     loads.
 //   - It does not suit a transaction that only reads: the fence lifts READ ONLY, and WriteVia fails on a standby.
-//   - Its isolation level is that of sqlfence.Options. For another one, use a second fence. On PostgreSQL, sqlfence's WriteVia also takes a
-//     transaction that the manager begins.
-//   - A transaction that commits independently needs its own Update, and a context without the outer transaction. Any inner Update commits
-//     by itself, and waits in vain for rows that the outer one has locked. After its commit, the outer function is not repeated, and each
-//     of its errors is an unknown outcome.
+//   - Its isolation level is that of sqlfence.Options. For another one, use a second fence. On PostgreSQL, sqlfence's WriteVia
+//     also takes a transaction that the manager begins.
+//   - A transaction that commits independently needs its own Update, and a context without the outer transaction. Any inner
+//     Update commits by itself, and waits in vain for rows that the outer one has locked. After its commit, the outer function is
+//     not repeated, and each of its errors is an unknown outcome.
 //   - cache.ErrNotFound does not match sql.ErrNoRows, so translate it for callers that test for that.
 //
-// No loader may use the transaction. If one takes a value that the function has added to the context, its result is neither cached nor
-// shared. The client only lessens the harm of two other mistakes:
+// No loader may use the transaction. If one takes a value that the function has added to the context, its result is neither
+// cached nor shared. The client only lessens the harm of two other mistakes:
 //
-//   - A loader finds the transaction elsewhere, as in gin's context or a struct. It fills no announced key, and if the function fails,
-//     the client invalidates what such loaders have filled. A loader that also calls a fence's counts as the fence's.
-//   - An invalidation of a typed cache, or an inner Update, comes before the commit. The client invalidates again afterwards. It does not
-//     repeat the low-level Invalidate, InvalidateTag and FlushPrefix, which may name sessions.
+//   - A loader finds the transaction elsewhere, as in gin's context or a struct. It fills no announced key, and if the function
+//     fails, the client invalidates what such loaders have filled. A loader that also calls a fence's counts as the fence's.
+//   - An invalidation of a typed cache, or an inner Update, comes before the commit. The client invalidates again afterwards. It
+//     does not repeat the low-level Invalidate, InvalidateTag and FlushPrefix, which may name sessions.
 //
-// Readers may get the wrong value until then. It stays after a crash, after a loader has read an old snapshot, after a savepoint is
-// rolled back, and in a transaction outside of Update.
+// Readers may get the wrong value until then. It stays after a crash, after a loader has read an old snapshot, after a savepoint
+// is rolled back, and in a transaction outside of Update.
 func MayAnnounce() UpdateOption { return func(o *updateOptions) { o.keysDue = notAtAll } }
 
 // keysDue says when an update must have a key or a tag.

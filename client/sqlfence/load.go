@@ -24,21 +24,22 @@ import (
 //
 // # Migrations
 //
-// A table that a migration rewrites looks empty to an older snapshot. Flush the cache after such a migration, because Load cannot notice
-// these cases on PostgreSQL:
+// A table that a migration rewrites looks empty to an older snapshot. Flush the cache after such a migration, because Load cannot
+// notice these cases on PostgreSQL:
 //
 //   - a table that is created during the load and replaces none, such as a partition that takes rows from the default one
 //   - ALTER POLICY together with a backfill of the column that the new policy reads
-//   - a table that is read only inside a savepoint that is rolled back, if the database has hundreds of tables or the load is a repetition
+//   - a table that is read only inside a savepoint that is rolled back, if the database has hundreds of tables or the load is a
+//     repetition
 //   - a second migration, if fn ignores a failed statement or leaves rows of pgx open
-//   - anything, if fn sends COMMIT or ROLLBACK or asks for the age of a transaction id, or if the role may not read the catalogue,
-//     which is logged
+//   - anything, if fn sends COMMIT or ROLLBACK or asks for the age of a transaction id, or if the role may not read the
+//     catalogue, which is logged
 //   - a migration on a foreign server, which also escapes Query
 //
 // Query has its own exception, and like the bare driver it misses rows that move into a partition while ATTACH PARTITION runs.
 //
-// On MySQL and MariaDB, Load misses a copy that is completed and renamed into place after fn's first read, and before it reads that
-// table. TRUNCATE commits at once there, so reloading the table afterwards is a write that must invalidate.
+// On MySQL and MariaDB, Load misses a copy that is completed and renamed into place after fn's first read, and before it reads
+// that table. TRUNCATE commits at once there, so reloading the table afterwards is a write that must invalidate.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = f.load(ctx, false, func(ctx context.Context, tx Conn) error {

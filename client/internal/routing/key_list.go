@@ -46,8 +46,8 @@ type lists struct {
 // Listed takes the reply for the key at a place, or the reason why there is none. The reply is valid only during the call.
 type Listed func(place int, on *conn.Conn, sent time.Time, rep *conn.Reply, err error)
 
-// ReadLists reads keys as the request lg would. It returns the places of those that the caller must still read with lg, and the time
-// that is left for that.
+// ReadLists reads keys as the request lg would. It returns the places of those that the caller must still read with lg, and the
+// time that is left for that.
 func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []int, left time.Duration) {
 	var w route
 	began, limit := time.Now(), rt.leaveTime(ctx, lg, rt.config.RequestTimeout, &w)
