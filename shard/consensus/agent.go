@@ -125,7 +125,7 @@ func (a *agent) run(drain, stop <-chan struct{}) {
 func (a *agent) wake() time.Duration {
 	var now control.Reading
 	var ttl time.Duration
-	ready, alone, unpublished, every := false, false, false, idleEvery
+	ready, listed, alone, unpublished, every := false, false, false, false, idleEvery
 	a.n.fsm.view(func(st *control.State) {
 		now = a.n.cfg.Clock() // after the State's entries were applied
 		a.holder.Applied(now, st)
@@ -137,6 +137,7 @@ func (a *agent) wake() time.Duration {
 		if ready = st.Cluster != ""; !ready {
 			return
 		}
+		_, listed = st.Members[a.n.id.Node]
 		if st.WasRemoved(a.n.id.Node, a.n.id.Birth) {
 			a.n.markRemoved(false)
 		}
@@ -150,6 +151,12 @@ func (a *agent) wake() time.Duration {
 			a.finishDrain()
 		}
 		return idleEvery
+	}
+	if listed {
+		if err := a.n.recordMembership(); err != nil {
+			a.n.end(err)
+			return every
+		}
 	}
 	if alone || a.openShards > 0 { // no healthy node could take the shards
 		a.n.crashes.resting.Store(false)

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -51,6 +52,33 @@ func TestAStartAfterAKillInTheFirstOne(t *testing.T) {
 				served, _ := o.served()
 				require.Equal(t, c.serves, served == 32, "%d shards are served", served)
 				require.Equal(t, c.serves, n.Voters() == 1)
+			})
+		})
+	}
+}
+
+// A lost log must not pass for a first start, however briefly the node has served.
+func TestANodeThatHasServedMissesItsLog(t *testing.T) {
+	for name, start := range map[string]func(*observer) *running{
+		"the first node": func(o *observer) *running { return o.start(o.config("n1")) },
+		"a joining node": func(o *observer) *running {
+			first := o.start(o.config("n1"))
+			o.allServed(5 * time.Second)
+			return o.start(o.config("n2", first.Addr().String()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				o := newObserver(t)
+				n := start(o)
+				o.eventually("it has a session", 5*time.Second, n.hadSession.Load)
+				n.kill()
+				require.NoError(t, os.Truncate(filepath.Join(n.cfg.Dir, raftio.LogName), 0))
+				again, err := Open(n.cfg)
+				if err == nil {
+					defer again.Stop(t.Context())
+				}
+				require.ErrorIs(t, err, ErrDamaged)
 			})
 		})
 	}

@@ -177,6 +177,34 @@ func (n *Node) SaveIdentity() error {
 	return n.id.save(n.cfg.Dir)
 }
 
+// recordMembership makes a missing log count as a loss. The agent calls it as soon as the State has this node,
+// and so before it has a session:
+//
+//	1 A new node serves, grants an intent, and stops. 2 Its log is lost. 3 If the directory were still
+//	  forming, the next start would form the same cluster again, without that intent.
+func (n *Node) recordMembership() error {
+	if n.phase() == member {
+		return nil
+	}
+	n.mu.Lock()
+	n.id.Phase = member
+	n.mu.Unlock()
+	if err := n.id.save(n.cfg.Dir); err != nil || n.takeover == nil {
+		return err
+	}
+	if err := n.finishTakeover(n.takeover); err != nil {
+		n.cfg.Logger.Warn("cannot remove the data of an earlier release; the next start tries again", "error", err)
+	}
+	return nil
+}
+
+// phase returns the directory's phase while the agent runs.
+func (n *Node) phase() phase {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.id.Phase
+}
+
 // save replaces the file atomically.
 func (id identity) save(dir string) error {
 	id.Sum = id.sum()

@@ -34,7 +34,7 @@ func (n *Node) publish() {
 	for {
 		journalFails = n.watchJournal(journalFails)
 		compared = compared || n.compareTTL()
-		if n.id.Phase == forming {
+		if n.phase() == forming {
 			_, _ = n.Propose(ctx, n.firstEntry()) // it has no effect on an existing cluster
 		}
 		if err := n.publishSelf(ctx); err != nil {
@@ -63,7 +63,7 @@ func (n *Node) compareTTL() bool {
 
 // publishSelf proposes this node's data if the State has something else.
 func (n *Node) publishSelf(ctx context.Context) error {
-	want := n.self()
+	want, wasMember := n.self(), n.phase() == member // before the State is read, which changes first
 	empty, there, same, removed := false, false, false, false
 	n.fsm.view(func(st *control.State) {
 		var m control.Member
@@ -73,20 +73,9 @@ func (n *Node) publishSelf(ctx context.Context) error {
 		same = m.Birth == want.Birth && m.Peer == want.Peer && m.Client == want.Client && m.Admin == want.Admin && m.Weight == want.Weight
 	})
 	switch {
-	case there && n.id.Phase != member:
-		n.id.Phase = member
-		if err := n.id.save(n.cfg.Dir); err != nil {
-			n.end(err)
-			return err
-		}
-		if n.takeover != nil {
-			if err := n.finishTakeover(n.takeover); err != nil {
-				return err // the next start repeats it
-			}
-		}
 	case removed, n.isRemoved(): // which ends the node, with the reason
 		return nil
-	case empty && !n.hasNewAddress(), !empty && !there && n.id.Phase == member:
+	case empty && !n.hasNewAddress(), !empty && !there && wasMember:
 		return nil // the State lags behind, or this node was removed
 	}
 	if same {
