@@ -55,7 +55,8 @@ func usualField(field string) string {
 	if isUUID(field) {
 		return strings.ToLower(field)
 	}
-	if len(field) > len(time.DateOnly) && field[len(time.DateOnly)] == 'T' && !strings.HasSuffix(field, "Z") { // a failure would allocate
+	// Only what looks like a time is parsed, because a failure allocates.
+	if len(field) > len(time.DateOnly) && field[len(time.DateOnly)] == 'T' && !strings.HasSuffix(field, "Z") {
 		if t, err := time.Parse(time.RFC3339, field); err == nil {
 			return t.UTC().Format(time.RFC3339Nano)
 		}

@@ -68,7 +68,8 @@ func (all plans) fieldsOf(t reflect.Type) (fields []field) {
 		case f.IsExported(), f.Anonymous, !typeinfo.DecodesItself(t):
 			fields = append(fields, field{StructField: f, plan: all.of(f.Type)})
 		case kind <= reflect.Float64, kind == reflect.String, hasField(t, reflect.StructField.IsExported):
-			// The type may keep a value in several forms, so only what has vanished counts: in an opaque type, only a number or a text.
+			// The type may keep a value in several forms, so only what has vanished counts:
+			// in an opaque type, only a number or a text.
 			fields = append(fields, field{StructField: f, plan: all.of(f.Type), onlyIfVanished: true})
 		}
 	}
@@ -119,7 +120,8 @@ func methodOf(t reflect.Type) comparison {
 		return nil // the methods of an embedded field know nothing of the others, and those of a row may ignore what JSON omits
 	}
 	equal, ok := reflect.PointerTo(t).MethodByName("Equal")
-	if f := equal.Type; !ok || f.NumIn() != 2 || f.In(1) != t && f.In(1) != f.In(0) || f.NumOut() != 1 || f.Out(0).Kind() != reflect.Bool {
+	f := equal.Type
+	if !ok || f.NumIn() != 2 || f.In(1) != t && f.In(1) != f.In(0) || f.NumOut() != 1 || f.Out(0).Kind() != reflect.Bool {
 		return sameColumn
 	}
 	return func(was, is reflect.Value) (same, known bool) {

@@ -48,7 +48,9 @@ type Listed func(place int, on *conn.Conn, sent time.Time, rep *conn.Reply, err 
 
 // ReadLists reads keys as the request lg would. It returns the places of those that the caller must still read with lg, and the
 // time that is left for that.
-func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []int, left time.Duration) {
+func (rt *Router) ReadLists(
+	ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed,
+) (rest []int, left time.Duration) {
 	var w route
 	began, limit := time.Now(), rt.leaveTime(ctx, lg, rt.config.RequestTimeout, &w)
 	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, due: began.Add(limit), until: w.until, keys: keys}

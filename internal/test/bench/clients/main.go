@@ -32,7 +32,8 @@ func main() {
 	flag.IntVar(&o.turns, "turns", 9, "rounds of each side in a row")
 	flag.DurationVar(&o.round, "round", 300*time.Millisecond, "length of a round")
 	flag.StringVar(&o.only, "only", "", "a pattern for the names of the rows")
-	flag.StringVar(&o.profile, "profile", "", "write a profile of the first row to this file, with 64 callers and without the rival")
+	flag.StringVar(&o.profile, "profile", "",
+		"write a profile of the first row to this file, with 64 callers and without the rival")
 	flag.StringVar(&o.server, "leasecached", "", "the server program [built from this repository]")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -91,7 +92,8 @@ func (t *trial) cells(ctx context.Context, o options) (string, error) {
 		return fmt.Sprintf(" | %.2f / %.2f | ", alone.wall, alone.processor), err
 	}
 	ours, many, err := t.compare(ctx, crowd, o)
-	return fmt.Sprintf("%.1f | %.2f / %.2f | %.2f / %.2f", ours.processor, alone.wall, alone.processor, many.wall, many.processor), err
+	return fmt.Sprintf("%.1f | %.2f / %.2f | %.2f / %.2f",
+		ours.processor, alone.wall, alone.processor, many.wall, many.processor), err
 }
 
 func profile(ctx context.Context, t *trial, o options) error {
