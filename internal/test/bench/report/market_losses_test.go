@@ -16,18 +16,25 @@ var claims = []struct {
 	words string
 	cells []string
 }{
-	{"Its server needs half to two thirds of the processor time of three nodes, and a little less with durable carts.",
-		cells(cacheTime, "capacity", "steady", "durable: capacity", "durable: steady")},
-	{"At a steady load, it also needs less than one node.", cells(cacheTime, "one node: steady")},
-	{"Its databases, which check no fence, work less in a burst,", cells(databaseTime, "a burst", "durable: a burst")},
+	{"Its server needs half the processor time of three nodes,", cells(cacheTime, "capacity", "steady")},
+	{"and less than half with durable carts.", cells(cacheTime, "durable: capacity", "durable: steady")},
+	{"At a steady load, it also needs less than one node,", cells(cacheTime, "one node: steady")},
+	{"and a tenth less than three if the shop and the databases count too.", cells(wholeTime, "steady", "durable: steady")},
+	{"Its databases, which check no fence, work less in a burst,",
+		cells(databaseTime, "a burst", "durable: a burst", "one node: a burst")},
 	{"a flash sale", cells(databaseTime, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
-	{"or a deploy,", cells(databaseTime, "a deploy", "durable: a deploy", "one node: a deploy")},
-	{"and when a standby lags.", slices.Concat(
-		cells(primaryTime, "standby: a lagging replica"), cells(standbyTime, "standby: a lagging replica"))},
-	{"It queries them less often in a deploy,", cells(trips, "a deploy", "durable: a deploy", "one node: a deploy")},
-	{"or if both sides load from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
-	{"With durable carts, it also queries less in a flash sale,", cells(trips, "durable: a flash sale")},
-	{"and its p99 is lower in a deploy, when copies are cold and requests wait for a core.", cells(slowestTime, "durable: a deploy")},
+	{"or a deploy.", cells(databaseTime, "a deploy", "durable: a deploy", "one node: a deploy")},
+	{"They also work less at a steady load without durable carts,", cells(databaseTime, "steady", "one node: steady")},
+	{"and at capacity with them.", cells(databaseTime, "durable: capacity")},
+	{"If both sides load from a standby, its primary works less,",
+		cells(primaryTime, "standby: steady", "standby: a lagging replica")},
+	{"and during a lag its standby too.", cells(standbyTime, "standby: a lagging replica")},
+	{"It queries the databases less often in a flash sale,",
+		cells(trips, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
+	{"in a deploy,", cells(trips, "a deploy", "durable: a deploy", "one node: a deploy")},
+	{"and with loads from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
+	{"In a deploy, when copies are cold and requests wait for a core, " +
+		"its p99 is lower than that of three nodes without durable carts.", cells(slowestTime, "a deploy")},
 }
 
 // cells names a measure by its units, because two tables have it under different titles.
