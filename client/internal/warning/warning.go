@@ -37,7 +37,7 @@ var (
 	ChangedForm = &Cause{"changed form", "a value would come back from the cache in another form, so it is not cached",
 		"change the field in the loader, or name it in cache.AllowLoss"}
 	Unencodable = &Cause{"unencodable", "the codec cannot store a value, so it is not cached",
-		"change the value in the loader, or use another codec such as cache.Gob"}
+		"do what the error says, or change the value in the loader; in place of JSON, cache.Gob may store it"}
 	BadTags = &Cause{"bad tags", "a value has more than eight tags or an empty one, so it is not cached",
 		"give such values one wider tag, and name that in the writes too"}
 	TooLarge = &Cause{"too large", "a value is too large for the server, so it is not cached",
