@@ -14,8 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// TestUpgradeKeepsDurableValues goes from the last release's programs to today's, back, and forth again. That release reads no
-// journal, so only a cluster that goes back in turn keeps its values.
+// TestUpgradeKeepsDurableValues goes from the last release's programs to today's, back, and forth again.
 func TestUpgradeKeepsDurableValues(t *testing.T) {
 	released := os.Getenv("LEASECACHE_RELEASED_BIN")
 	if released == "" {
@@ -36,8 +35,7 @@ func TestUpgradeKeepsDurableValues(t *testing.T) {
 	for name, way := range map[string]struct {
 		nodes   int
 		restart func(*testing.T, *process.Cluster, func())
-		keeps   bool
-	}{"a single node": {1, atOnce, false}, "a cluster in turn": {3, inTurn, true}, "a cluster at once": {3, atOnce, false}} {
+	}{"a single node": {1, atOnce}, "a cluster in turn": {3, inTurn}, "a cluster at once": {3, atOnce}} {
 		t.Run(name, func(t *testing.T) {
 			old := durableNode("--drain-timeout", "50s")
 			old.Program = filepath.Join(released, "leasecached")
@@ -60,13 +58,7 @@ func TestUpgradeKeepsDurableValues(t *testing.T) {
 				way.restart(t, c, check)
 			}
 			change(process.Binary(t, "leasecached"), check)
-			if way.keeps {
-				change(old.Program, check)
-			} else {
-				change(old.Program, func() { require.Zero(t, hitsOf(t, c.Nodes[0], carts)) })
-				storeValues(t, c.Nodes[0], carts[deleted:])
-				check()
-			}
+			change(old.Program, check)
 			change(process.Binary(t, "leasecached"), check)
 			killAtOnce(t, c.Nodes)
 			startAtOnce(c)
