@@ -37,7 +37,7 @@ func (p *Parser) checkMetaKey(line fields) {
 
 // rejectSplitKey rejects the line, and skips a data block of this length.
 func (p *Parser) rejectSplitKey(length []byte) {
-	p.req.Key, p.bodyLen = nil, -1
+	p.req.Key, p.bodyLen = nil, noBlock
 	p.words = fields{length}
 	p.blockLength()
 	p.req.Err = Error{}

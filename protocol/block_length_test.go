@@ -41,8 +41,25 @@ func TestBadLengthBehindSplitKey(t *testing.T) {
 	out, left := whole(t, Limits{MaxBody: 5}, "set a 7 0 1 6\r\nquit\r\n\r\nmn\r\n")
 	require.Zero(t, left)
 	require.Len(t, out, 2)
-	out, _ = whole(t, Limits{}, "set a 7 0 4 2147483648\r\nmn\r\n\r\n")
-	require.Equal(t, VerbMN, out[1].req.Verb, "without a valid length no data block follows")
+}
+
+// The parser cannot find the end of such a value, which would run as commands.
+func TestABadLengthClosesTheConnection(t *testing.T) {
+	const format, length = "CLIENT_ERROR bad command line format\r\n", "CLIENT_ERROR bad data length\r\n"
+	for line, want := range map[string]string{
+		"set a 0 0 -1": format, "set a 0 0 11.0": format, "set a 0 0 x noreply": format, "set a 0 0 noreply": format,
+		"set a 0 0 +1": format, "set a 0 0 000000000001": format, "set a 0 0 2147483646": format,
+		"set a 0 0 18446744073709551615": format, "set a 0 0 18446744073709551617": format, "set a 7 0 4 2147483648": format,
+		"append a 0 0 -1": format, "cas a 0 0 -1 5": format, "lease-set a 1 0 0 x": format,
+		"ms a S2": format, "ms a x": format, "ms a -1": format, "ms a 2147483646": format, "ms a 000000000002": format, "ms 1 T0": format,
+		"ls a L1": length, "ls a -1 L1": length, "ls a 2147483646 L1": length, "ls a 18446744073709551617 L": length,
+	} {
+		out, _ := whole(t, Limits{}, line+"\r\ndelete kept\r\n")
+		require.Len(t, out, 2, line)
+		require.Equal(t, want, out[0].line, line)
+		require.Equal(t, Close, out[1].st, line)
+		require.Equal(t, CloseBadLength.String(), out[1].line, line)
+	}
 }
 
 // As in memcached, other words at the end of a store have no effect, and a line without one of
@@ -51,7 +68,7 @@ func TestOtherWordsOfStores(t *testing.T) {
 	require.Equal(t, "1", string(ready(t, "set a 0 0 1 extra\r\n1\r\n").Body))
 	require.Equal(t, "1", string(ready(t, "set a 0 0 1 noreply noreply\r\n1\r\n").Body))
 	require.Equal(t, "1", string(ready(t, "set  a  0  0  1  noreply  \r\n1\r\n").Body))
-	for _, line := range []string{"set a 0 0", "set 0 0 1", "cas 0 0 1", "lease-set 7 0 0 1", "ms 1", "ms 1 T0", "ls 1 L7"} {
+	for _, line := range []string{"set a 0 0", "set 0 0 1", "cas 0 0 1", "lease-set 7 0 0 1", "ms 1", "ls 1"} {
 		out, _ := whole(t, Limits{}, line+"\r\nmn\r\n")
 		require.Len(t, out, 2, line)
 		require.Equal(t, VerbMN, out[1].req.Verb, line)

@@ -67,12 +67,6 @@ func TestClassicErrors(t *testing.T) {
 		"get\r\n": badFormat, "get  \r\n": badFormat, "gets\n": badFormat,
 		"get a " + longKey + "k\r\n": badFormat,
 		"set\r\n":                    badFormat, "set a\r\n": badFormat, "set a 0 0\r\n": badFormat,
-		"set a 0 0 noreply\r\n": badFormat,
-		"set a 0 0 -1\r\n":      badFormat, "set a 0 0 x noreply\r\n": badFormat,
-		"set a 0 0 2147483646\r\n":                 badFormat,
-		"set a 0 0 18446744073709551615\r\n":       badFormat,
-		"set a 0 0 18446744073709551617\r\n":       badFormat,
-		"set a 0 0 99999999999999999999999999\n":   badFormat,
 		"set a -1 0 1\r\nx\r\n":                    badFormat,
 		"set a 18446744073709551616 0 1\r\nx\r\n":  badFormat,
 		"set a 0 1s 1\r\nx\r\n":                    badFormat,
@@ -104,12 +98,6 @@ func TestBadDataChunkConsumesTheAnnouncedBytes(t *testing.T) {
 	// Two bytes of "get" were consumed as the end of the block.
 	require.Equal(t, "ERROR\r\n", out[1].line)
 	require.Equal(t, VerbVersion, out[2].req.Verb)
-}
-
-func TestNothingIsSkippedWithoutALength(t *testing.T) {
-	out, _ := whole(t, Limits{}, "set a 0 0 -5\r\nversion\r\n")
-	require.Len(t, out, 2)
-	require.Equal(t, VerbVersion, out[1].req.Verb)
 }
 
 func TestTooLargeBlockIsSkipped(t *testing.T) {

@@ -2,7 +2,7 @@ package protocol
 
 // parseDelete parses delete: <key> [noreply]. As in memcached, another word behind the key
 // is ignored, and the last word counts as noreply even if it is the key. More than the
-// three words key, time and noreply are an error, although memcached 1.6.45 accepts them:
+// three words key, time and noreply are an error, although memcached 1.6.47 accepts them:
 // that was an error for decades, and memccapable tests it.
 func (p *Parser) parseDelete() {
 	if p.words.count() > 3 {

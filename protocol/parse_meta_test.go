@@ -100,8 +100,8 @@ func TestMetaErrors(t *testing.T) {
 		"ma a Mz O" + longKey[:32] + "\r\n": "CLIENT_ERROR invalid mode for ma M token\r\n",
 		// Without a length nothing is skipped. The length is not read if a flag begins with a
 		// byte that no flag has.
-		"ms\r\n": format, "ms a\r\n": format, "ms a S2\r\n": format, "ms a x\r\n": format, "ms a -1\r\n": format, "ms a 2147483646\r\n": format,
-		"ms a 000000000002\r\n": format, "ms a b 2\r\n": format, "ms a 2 !\r\n": format,
+		"ms\r\n": format, "ms a\r\n": format,
+		"ms a b 2\r\n": format, "ms a 2 !\r\n": format,
 		"ms a 2 v v\r\nhi\r\n": duplicate, "ms a 2 S100\r\nhi\r\n": invalid, "ms " + longKey + "k 2\r\nhi\r\n": format,
 		"ms a 2" + many + "\r\nhi\r\n": tooMany, "ms a 2 q Tx\r\nhi\r\n": token, "ms a 2 b\r\nhi\r\n": decoding,
 		"ms a 2 M\r\nhi\r\n": "CLIENT_ERROR invalid mode for ms M token\r\n", "ms a 2 Me\r\nhi\r\n": "CLIENT_ERROR invalid mode for ms M token\r\n",
@@ -133,7 +133,7 @@ func TestMetaSetTooLarge(t *testing.T) {
 // If memcached does not skip the data block, it parses that as a command, and so does the
 // parser.
 func TestMetaSetWithoutALength(t *testing.T) {
-	for _, line := range []string{"ms a 2 !", "ms a -1", "ms a"} {
+	for _, line := range []string{"ms a 2 !", "ms a"} {
 		out, left := whole(t, Limits{}, line+"\r\nmn\r\n")
 		require.Zero(t, left)
 		require.Len(t, out, 2)

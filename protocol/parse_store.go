@@ -55,9 +55,13 @@ func (p *Parser) plainKey() {
 
 // blockLength takes the next word as the length of the data block.
 func (p *Parser) blockLength() bool {
-	word, _ := p.words.next()
+	word, found := p.words.next()
+	if !found {
+		return false
+	}
 	n, ok := Int32(word)
 	if !ok || n < 0 || n > maxLength {
+		p.bodyLen = badLength
 		return false
 	}
 	p.bodyLen = int(n)

@@ -271,7 +271,7 @@ func (s *Server) ShutdownAsked() <-chan struct{} { return s.commands.ShutdownAsk
 
 // versionLine begins with the version of memcached that has the same commands, because clients
 // read three numbers from it.
-func (s *Server) versionLine() string { return "1.6.45 leasecache " + s.cfg.Version }
+func (s *Server) versionLine() string { return "1.6.47 leasecache " + s.cfg.Version }
 
 // threads returns the number of threads that serve clients, as memcached counts them.
 func (s *Server) threads() int {

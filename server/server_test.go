@@ -190,7 +190,7 @@ func TestParkedReadsKeepTheOrderOfReplies(t *testing.T) {
 	a.send("ls one 1 L" + one + "\n1\n")
 	a.expect("HD")
 	b.expect("VA 1 Ofirst", "1")
-	require.Contains(t, b.line(), "VERSION 1.6.45 leasecache")
+	require.Contains(t, b.line(), "VERSION 1.6.47 leasecache")
 	b.expect("VA 1 Osecond", "2", "MN")
 }
 

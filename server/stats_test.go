@@ -64,7 +64,7 @@ func TestStatsHasWhatExportersGraph(t *testing.T) {
 	for name, value := range lines {
 		require.NotContains(t, value, " ", name)
 	}
-	require.Equal(t, "1.6.45", lines["version"])
+	require.Equal(t, "1.6.47", lines["version"])
 	for c := range statCounterEnd {
 		require.NotEmpty(t, c.String(), "%d", int(c))
 	}

@@ -17,7 +17,7 @@ var update = flag.Bool("update", false, "write testdata/differences.txt")
 // TestListOfDifferences keeps the list that the manual links to equal to the tables of this package.
 func TestListOfDifferences(t *testing.T) {
 	const file = "testdata/differences.txt"
-	want := listOf(Deliberate, "memcached 1.6.45", "leasecached") + listOf(Versions, "memcached 1.6.18", "memcached 1.6.45")
+	want := listOf(Deliberate, "memcached 1.6.47", "leasecached") + listOf(Versions, "memcached 1.6.18", "memcached 1.6.47")
 	if *update {
 		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 	}
@@ -76,9 +76,9 @@ func checkExample(t *testing.T, addr string, d *Difference, want string) {
 		require.False(t, reply.Silent && !d.Example[i].Stuck, "the server waits for more data after %q", r.log[i].sent)
 	}
 	got := strings.NewReplacer(r.ref.render("${k0}"), "k", r.ref.render("${b0}"), "aw==").Replace(strings.TrimSuffix(string(reply.Bytes), strings.Repeat("MN\r\n", meal)))
-	got = strings.ReplaceAll(strings.TrimSuffix(got, "\r\n"), "\r\n", "\n")
 	if reply.Closed {
 		got += "closes"
 	}
+	got = strings.ReplaceAll(strings.TrimSuffix(got, "\r\n"), "\r\n", "\n")
 	require.Regexp(t, `\A`+strings.ReplaceAll(regexp.QuoteMeta(want), "…", `(?s:.+)`)+`\z`, got)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Deliberate are the intended differences between memcached 1.6.45 and leasecached.
+// Deliberate are the intended differences between memcached 1.6.47 and leasecached.
 var Deliberate = []Difference{
 	{
 		Name: "`stats`", Example: []Step{lines("stats")}, Ref: "STAT …", Ours: "STAT …",
@@ -60,7 +60,7 @@ var Deliberate = []Difference{
 	},
 	{
 		Name: "`mn` with a bare line feed", Example: []Step{{Lines: []Line{{Words: []string{"mn"}, End: "\n"}}}}, Ref: "CLIENT_ERROR bad command line format", Ours: "MN",
-		Why:   "leasecached accepts this line, as memcached 1.6.18 does. memcached 1.6.45 rejects any line shorter than four bytes.",
+		Why:   "leasecached accepts this line, as memcached 1.6.18 does. memcached 1.6.47 rejects any line shorter than four bytes.",
 		Match: func(f *Finding) bool { return f.ref() == "CLIENT_ERROR bad command line format" && f.Step.is("mn") }, Harmless: true,
 	},
 	{
@@ -93,14 +93,14 @@ var Deliberate = []Difference{
 		Match: func(f *Finding) bool { return f.Step.has("t") && strings.HasPrefix(f.How, "t42949") }, Harmless: true,
 	},
 	{
-		Name: "Dates after 2038", Example: []Step{data("set ${k0} 0 4102444800 1", "1"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
-		Why:   "leasecached has 64-bit expiry times, so these dates work. memcached has 32 bits: it rejects the number, or the item expires immediately or on the wrong day. The numbers from 4133980800 (the year 2101) to 4294967295 are negative times in both, because pylibmc sends −1 as 4294967295. memcached 1.6.45 accepts that only in stores, and leasecached in every command.",
+		Name: "Dates after 2100", Example: []Step{data("set ${k0} 0 4294967295 1", "1"), lines("get ${k0}")}, Ref: "VALUE k 0 1\n1\nEND", Ours: "END",
+		Why:   "In leasecached, the numbers from 4133980800 (the year 2101) to 4294967295 are negative times, because pylibmc sends −1 as 4294967295. memcached takes them for dates. It keeps 32 bits of a date, so an item with a much later one expires on the wrong day.",
 		Match: func(f *Finding) bool { return distant.MatchString(f.Step.text()) || f.afterMatch(distant) },
 		Shows: func(s *Step) bool { return distant.MatchString(s.text()) },
 	},
 	{
 		Name: "`delete` with too many words", Example: []Step{lines("delete ${k0} 0 0 0")}, Ref: "NOT_FOUND", Ours: "CLIENT_ERROR bad command line format",
-		Why:   "leasecached replies with an error, as older versions of memcached do. memcached 1.6.45 ignores the extra words.",
+		Why:   "leasecached replies with an error, as older versions of memcached do. memcached 1.6.47 ignores the extra words.",
 		Shows: func(s *Step) bool { return s.is("delete") && s.word(4) != "" },
 	},
 	{
@@ -126,7 +126,7 @@ var Deliberate = []Difference{
 	},
 	{
 		Name: "The key in a reply", Example: []Step{data("ms ${b0} 1 b", "1"), lines("mg ${k0} k")}, Ref: "HD kaw== b", Ours: "HD kk",
-		Why: "leasecached returns the key in the form that the request used. memcached returns it in the form in which it was stored. If a stub was requested in base64, memcached returns its key unencoded, including any line ends.",
+		Why: "leasecached returns the key in the form that the request used. memcached returns it in the form in which it was stored.",
 		Match: func(f *Finding) bool {
 			return f.Step.is("me mg ms md ma") && (f.Step.is("me") || f.Step.has("k")) && sameBut(f.ref(), f.ours())
 		}, Harmless: true,
@@ -152,15 +152,8 @@ var Deliberate = []Difference{
 		Match: func(f *Finding) bool { return f.Step.is("GET POST PUT HEAD DELETE OPTIONS PATCH") && f.Ours.Closed },
 	},
 	{
-		Name: "An empty line after an error of `get`", Example: []Step{lines("get ${x*251}")}, Ref: "CLIENT_ERROR bad command line format\n", Ours: "CLIENT_ERROR bad command line format",
-		Why: "memcached 1.6.45 sends an empty line after the error. leasecached and memcached 1.6.18 do not.",
-		Match: func(f *Finding) bool {
-			return f.Step.is("get gets gat gats") && f.At > 0 && f.At < len(f.RefUnits) && f.ref() == "" && strings.HasPrefix(lineAt(f.RefUnits, f.At-1), "CLIENT_ERROR ")
-		}, Harmless: true,
-	},
-	{
 		Name: "`me` with `b`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("me ${b0} b")}, Ref: "EN", Ours: "ME …",
-		Why:   "memcached 1.6.45 ignores a `b` at the end of the line. leasecached and memcached 1.6.18 decode the key.",
+		Why:   "memcached 1.6.47 ignores a `b` at the end of the line. leasecached and memcached 1.6.18 decode the key.",
 		Match: func(f *Finding) bool { return f.Step.is("me") && f.Step.word(2) == "b" && f.Step.word(3) == "" }, Harmless: true,
 	},
 }
@@ -171,7 +164,7 @@ const (
 )
 
 // contract is the 1.6 version whose replies are the contract.
-const contract = 45
+const contract = 47
 
 // expectedFrom returns the expected differences if the reference is memcached 1.6.patch.
 func expectedFrom(patch int) []Difference {

@@ -8,6 +8,6 @@
 // until a fixed date).
 //
 // The table Deliberate lists the intended differences, each with its reason. The table Versions lists those
-// between memcached 1.6.45, whose replies are the contract, and an older one that may be installed. Any
+// between memcached 1.6.47, whose replies are the contract, and an older one that may be installed. Any
 // other difference fails the test, which reduces it to the few steps that show it.
 package difftest

@@ -13,14 +13,14 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-var record = flag.Bool("difftest.record", false, "record the replies of the memcached that MEMCACHED names; it must be 1.6.45")
+var record = flag.Bool("difftest.record", false, "record the replies of the memcached that MEMCACHED names; it must be 1.6.47")
 
-const recordings = "testdata/memcached-1.6.45.gob.gz"
+const recordings = "testdata/memcached-1.6.47.gob.gz"
 
 // recordedRounds is a number of rounds that takes a second or two.
 const recordedRounds = 250
 
-// TestRecorded compares leasecached with recorded replies of memcached 1.6.45, the version of the contract, which may
+// TestRecorded compares leasecached with recorded replies of memcached 1.6.47, the version of the contract, which may
 // not be installed.
 func TestRecorded(t *testing.T) {
 	process.NeedsTime(t)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Versions are the differences between memcached 1.6.18, which Debian 12 installs, and 1.6.45, whose replies are
+// Versions are the differences between memcached 1.6.18, which Debian 12 installs, and 1.6.47, whose replies are
 // the contract. Where 1.6.18 parsed lines in another way, the step alone identifies the difference.
 var Versions = []Difference{
 	{
@@ -32,12 +32,12 @@ var Versions = []Difference{
 	},
 	{
 		Name: "Numbers", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("incr ${k0} +1")}, Ref: "2", Ours: "CLIENT_ERROR invalid numeric delta argument",
-		Why:   "1.6.45 accepts only digits, with a minus sign where a negative number makes sense, and checks the range. 1.6.18 also accepts leading spaces, `+` and numbers that overflow.",
+		Why:   "1.6.47 accepts only digits, with a minus sign where a negative number makes sense, and checks the range. 1.6.18 also accepts leading spaces, `+` and numbers that overflow.",
 		Shows: loose,
 	},
 	{
 		Name: "Too few or too many words", Example: []Step{lines("touch ${k0} 0 0 0")}, Ref: "ERROR", Ours: "NOT_FOUND",
-		Why:   "1.6.18 counts the words, replies `ERROR`, and reads the data block as commands. 1.6.45 ignores extra words, and replies `CLIENT_ERROR` if a word is missing.",
+		Why:   "1.6.18 counts the words, replies `ERROR`, and reads the data block as commands. 1.6.47 ignores extra words, and replies `CLIENT_ERROR` if a word is missing.",
 		Shows: miscounted,
 	},
 	{
@@ -49,7 +49,7 @@ var Versions = []Difference{
 	},
 	{
 		Name: "`noreply` after an unknown command", Example: []Step{lines("xyzzy noreply")}, Ref: "ERROR", Ours: "",
-		Why:   "In 1.6.45, `noreply` also suppresses the error for an unknown command.",
+		Why:   "In 1.6.47, `noreply` also suppresses the error for an unknown command.",
 		Match: func(f *Finding) bool { return f.ref() == "ERROR" && strings.Contains(f.Step.text(), "noreply") }, Harmless: true,
 	},
 	{
@@ -91,7 +91,7 @@ var Versions = []Difference{
 	},
 	{
 		Name: "`mn` with a bare line feed", Example: []Step{{Lines: []Line{{Words: []string{"mn"}, End: "\n"}}}}, Ref: "MN", Ours: "CLIENT_ERROR bad command line format",
-		Why:   "This line has three bytes, and 1.6.45 rejects any line shorter than four.",
+		Why:   "This line has three bytes, and 1.6.47 rejects any line shorter than four.",
 		Match: func(f *Finding) bool { return f.Step.is("mn") && f.ours() == "CLIENT_ERROR bad command line format" }, Harmless: true,
 	},
 	{
@@ -100,8 +100,15 @@ var Versions = []Difference{
 		Match: func(f *Finding) bool { return f.Step.is("cache_memlimit") && f.ours() == "ERROR" }, Harmless: true,
 	},
 	{
+		Name: "An invalid length", Example: []Step{lines("set ${k0} 0 0 -1")}, Ref: "CLIENT_ERROR bad command line format", Ours: "CLIENT_ERROR bad command line format\ncloses",
+		Why: "1.6.47 closes the connection after the error. 1.6.18 reads the data block as commands.",
+		Match: func(f *Finding) bool {
+			return f.Step.is(stores+" ms") && f.Ours.Closed && strings.HasSuffix(string(f.Ours.Bytes), "CLIENT_ERROR bad command line format\r\n")
+		},
+	},
+	{
 		Name: "Data after a rejected line", Example: []Step{data("set ${k0} x 0 1", "1")}, Ref: "CLIENT_ERROR bad command line format\nERROR", Ours: "CLIENT_ERROR bad command line format",
-		Why: "1.6.45 skips the data block of a rejected store. 1.6.18 reads it as commands.",
+		Why: "1.6.47 skips the data block of a rejected store. 1.6.18 reads it as commands.",
 		Match: func(f *Finding) bool {
 			return f.Step.is(stores+" ms") && (strings.HasPrefix(lineAt(f.RefUnits, 0), "CLIENT_ERROR ") || f.Ref.Closed)
 		},
@@ -113,15 +120,18 @@ var Versions = []Difference{
 	},
 	{
 		Name: "`me` with `b`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("me ${b0} b")}, Ref: "ME k …", Ours: "EN",
-		Why:   "1.6.45 ignores a `b` at the end of the line. That is a bug; 1.6.18 is correct.",
+		Why:   "1.6.47 ignores a `b` at the end of the line. That is a bug; 1.6.18 is correct.",
 		Match: func(f *Finding) bool { return f.Step.is("me") }, Harmless: true,
 	},
 	{
-		Name: "An empty line after an error of `get`", Example: []Step{lines("get ${x*251}")}, Ref: "CLIENT_ERROR bad command line format", Ours: "CLIENT_ERROR bad command line format\n",
-		Why: "1.6.45 sends an empty line after the error. That is a bug; 1.6.18 is correct.",
-		Match: func(f *Finding) bool {
-			return f.Step.is("get gets gat gats") && strings.HasPrefix(lineAt(f.OursUnits, f.At-1), "CLIENT_ERROR ")
-		}, Harmless: true,
+		Name: "The key in a reply to `b`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("mg ${b0} b k")}, Ref: "HD kk", Ours: "HD kaw== b",
+		Why:   "1.6.18 returns a key unencoded if it was not stored by `ms` with `b`.",
+		Match: func(f *Finding) bool { return f.Step.has("b") && f.Step.has("k") && sameBut(f.ref(), f.ours()) }, Harmless: true,
+	},
+	{
+		Name: "Dates after 2038", Example: []Step{data("set ${k0} 0 4102444800 1", "1"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
+		Why:   "1.6.18 has 32 bits for a date, so it rejects the number, or the item expires immediately.",
+		Shows: func(s *Step) bool { return distant.MatchString(s.text()) },
 	},
 	{
 		Name: "`q` of `ma` with `N`", Example: []Step{lines("ma ${k0} N0 q")}, Ref: "HD", Ours: "",

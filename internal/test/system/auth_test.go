@@ -75,7 +75,7 @@ func TestHangupWithoutAuthFile(t *testing.T) {
 }
 
 // TestAuthLikeMemcached sends the same logins to memcached, if 1.6.45 or later is installed or
-// named by MEMCACHED.
+// named by MEMCACHED. Unlike leasecached, 1.6.47 rejects an empty password.
 func TestAuthLikeMemcached(t *testing.T) {
 	process.NeedsInstalled(t, "memcached")
 	t.Parallel()
@@ -108,7 +108,7 @@ func TestAuthLikeMemcached(t *testing.T) {
 		"set a 0 0 16384\r\n" + strings.Repeat("x", 100): "",
 	} {
 		require.Equal(t, want, replies(t, p.Listen, wire), "%.60q", wire)
-		if theirs != "" {
+		if theirs != "" && !strings.HasSuffix(wire, " \r\n") {
 			require.Equal(t, want, replies(t, theirs, wire), "memcached: %.60q", wire)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/internal/build"
 )
 
-// memcachedOptions has the options of memcached 1.6.45, and -D, which has no long name.
+// memcachedOptions has the options of memcached 1.6.47, and -D, which has no long name.
 var memcachedOptions = []option{
 	{'a', "unix-mask", needsArg}, {'A', "enable-shutdown", noArg}, {'Z', "enable-ssl", noArg},
 	{'p', "port", needsArg}, {'s', "unix-socket", needsArg}, {'U', "udp-port", needsArg},

@@ -11,7 +11,7 @@ import (
 const Name = "memcached"
 
 // memcachedVersion is the version whose flags and messages are reproduced.
-const memcachedVersion = "1.6.45"
+const memcachedVersion = "1.6.47"
 
 // flags holds memcached's command line after parsing.
 type flags struct {

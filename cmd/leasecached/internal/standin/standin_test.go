@@ -182,12 +182,12 @@ func TestRefusals(t *testing.T) {
 // Test suites read the version from this output. Like memcached, it stops at the first of these options.
 func TestOutput(t *testing.T) {
 	for line, want := range map[string]string{
-		"-V":         "memcached 1.6.45 leasecache ",
-		"--version":  "memcached 1.6.45 leasecache ",
-		"-h":         "memcached 1.6.45\n",
-		"-i":         "memcached 1.6.45\n",
-		"-V -M -h":   "memcached 1.6.45 leasecache ",
-		"-p 9 -vh 1": "memcached 1.6.45\n",
+		"-V":         "memcached 1.6.47 leasecache ",
+		"--version":  "memcached 1.6.47 leasecache ",
+		"-h":         "memcached 1.6.47\n",
+		"-i":         "memcached 1.6.47\n",
+		"-V -M -h":   "memcached 1.6.47 leasecache ",
+		"-p 9 -vh 1": "memcached 1.6.47\n",
 	} {
 		var out, log strings.Builder
 		require.Zero(t, Main(strings.Fields(line), &out, &log), line)
