@@ -101,12 +101,12 @@ func (s *Server) FindFilled(prefixes shard.Prefixes) string { return s.owner.Fin
 // RefusedLeases returns the kinds of the durable keys for which readers have lately asked for a lease.
 func (s *Server) RefusedLeases() []string { return s.owner.RefusedLeases() }
 
-// DurableOutside counts the values of this node that the narrowing of a prefix would delete.
-func (s *Server) DurableOutside(prefix string, narrower shard.Prefixes) int64 {
+// DurableOutside counts the values of this node that the narrowing of a prefix would delete; see durable.Store.CountOutside.
+func (s *Server) DurableOutside(prefix string, narrower shard.Prefixes) (values int64, counted []shard.ID) {
 	if store := s.owner.Durable(); store != nil {
 		return store.CountOutside(prefix, narrower)
 	}
-	return 0
+	return 0, nil
 }
 
 // LeaseOnly returns Config.LeaseOnly.

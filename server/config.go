@@ -41,6 +41,8 @@ type Config struct {
 	// NoSuccessor promises that no server takes over at once if this one crashes, as in a test. Only then does a node without
 	// a cluster grant near copies.
 	NoSuccessor bool
+	// IsOnlyNode says that the cluster has no other node at the start. The TCP ports then open only when this one is ready; see Serve.
+	IsOnlyNode bool
 
 	Version string    // of this program
 	Trace   io.Writer // gets a line for each connection and command; may be nil
@@ -71,6 +73,9 @@ func (c *Config) addresses() []string {
 func (c *Config) listen() ([]net.Listener, error) {
 	if c.Listener != nil {
 		return []net.Listener{c.Listener}, nil
+	}
+	if c.IsOnlyNode {
+		return transport.Bind(c.addresses(), c.UnixSocket, c.UnixMode)
 	}
 	return transport.Listen(c.addresses(), c.UnixSocket, c.UnixMode)
 }

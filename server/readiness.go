@@ -14,6 +14,19 @@ import (
 // Ready returns nil if this node executes requests, here or on other nodes, and otherwise the
 // reason.
 func (s *Server) Ready() error {
+	if err := s.canServe(); err != nil {
+		return err
+	}
+	select {
+	case <-s.listening:
+		return nil
+	default:
+		return errors.New("the port for clients is not open yet")
+	}
+}
+
+// canServe is Ready, whether or not clients can connect.
+func (s *Server) canServe() error {
 	if s.commands.StopsSoon() {
 		return forward.ErrStopping
 	}

@@ -60,6 +60,7 @@ type Server struct {
 	statsBase              atomic.Pointer[statCounts]
 	resetting              sync.Mutex
 
+	listening    chan struct{} // see Listening
 	hasSession   chan struct{} // closed by the first session
 	sessionOnce  sync.Once
 	begunSession atomic.Uint64 // see begun
@@ -69,7 +70,7 @@ type Server struct {
 	save   func(context.Context, *owner.Owner) // see Host.OnStop; may be nil
 }
 
-// New returns a server that listens but does not serve yet. So its address is known, and a port
+// New returns a server that has its ports but does not serve yet. So its address is known, and a port
 // in use is an error here. The caller closes the keeper after Stop.
 func New(cfg Config) (*Server, error) {
 	cfg.fill()
@@ -104,7 +105,11 @@ func New(cfg Config) (*Server, error) {
 		routes:     route.NewTable(cfg.Keeper.Shards()),
 		users:      users,
 		backupNews: make(chan struct{}, 1),
+		listening:  make(chan struct{}),
 		hasSession: make(chan struct{}),
+	}
+	if !cfg.IsOnlyNode {
+		close(s.listening)
 	}
 	s.stats = stats.New(s.clock, hotKeyMemory(cfg.Memory))
 	s.trimmer.srv, s.losses.log = s, cfg.Logger
@@ -206,25 +211,6 @@ func (s *Server) Addr() net.Addr { return s.addrs[0] }
 
 // Addrs returns all addresses for clients, beginning with Addr.
 func (s *Server) Addrs() []net.Addr { return slices.Clone(s.addrs) }
-
-// firstSessionTimeout is how long clients wait for the first session after a start.
-const firstSessionTimeout = time.Second
-
-// Serve accepts connections until Stop, and returns nil then. It begins with the first session,
-// or after a second without one:
-//
-//	1 A node of three restarts, and its clients reconnect at once. 2 It has neither a map nor a
-//	session yet. It would reject requests that the other nodes can serve.
-func (s *Server) Serve() error {
-	select {
-	case <-s.hasSession:
-	case <-time.After(firstSessionTimeout):
-	case <-s.ctx.Done():
-		return nil
-	}
-	s.transport.Serve()
-	return nil
-}
 
 func (s *Server) connections() int { return s.transport.Open() }
 

@@ -2,13 +2,16 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -26,6 +29,7 @@ type durablePart struct {
 
 	// With the parameters narrow and to.
 	Outside int64
+	Counted route.Shards // those that Outside covers; nil from a peer of 0.16.0
 
 	// With the parameter adopt, after it.
 	Adopted route.Shards
@@ -38,6 +42,7 @@ func (s *Server) durablePart(v *control.Overview) durablePart {
 	node.CachesWithin = s.srv.RefusedLeases()
 	if err := s.srv.Host().Backups().DiskError(); err != nil {
 		node.DiskError = err.Error()
+		node.JournalDamaged = errors.Is(err, durable.ErrWithheld)
 	}
 	if len(v.Durable.Prefixes) > 0 {
 		node.ShareAfterLoss, node.WorstLoss = v.ShareAfterLoss(v.Node)
@@ -117,7 +122,9 @@ func sumPrefix(parts []durablePart, prefix string) api.DurablePrefix {
 func (s *Server) replyDurable(v *control.Overview, query url.Values) durablePart {
 	part := s.durablePart(v)
 	if query.Has("narrow") {
-		part.Outside = s.srv.DurableOutside(query.Get("narrow"), query["to"])
+		var counted []shard.ID
+		part.Outside, counted = s.srv.DurableOutside(query.Get("narrow"), query["to"])
+		part.Counted = shardSet(v, counted)
 	}
 	if query.Has("add") {
 		part.Filled = s.srv.FindFilled(query["add"])
@@ -137,10 +144,15 @@ func (s *Server) replyDurable(v *control.Overview, query url.Values) durablePart
 		if err != nil {
 			part.Failure = err.Error()
 		}
-		part.Adopted = route.NewShards(uint32(len(v.Shards)))
-		for _, id := range adopted {
-			part.Adopted.Add(id)
-		}
+		part.Adopted = shardSet(v, adopted)
 	}
 	return part
+}
+
+func shardSet(v *control.Overview, ids []shard.ID) route.Shards {
+	set := route.NewShards(uint32(len(v.Shards)))
+	for _, id := range ids {
+		set.Add(id)
+	}
+	return set
 }

@@ -105,6 +105,9 @@ func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes, force boo
 	if p, own, found := overlap(added, ownPrefixes); found {
 		return refuse("%q overlaps %q, which Leasecache uses itself: name a longer prefix", p, own)
 	}
+	if err := s.refuseIfWaiting(); err != nil { // a parked shard could neither adopt its values nor take new ones
+		return err
+	}
 	parts, err := s.askAllDurable(ctx, url.Values{"add": added})
 	if err != nil {
 		return err
@@ -142,19 +145,24 @@ func (s *Server) askAllDurable(ctx context.Context, query url.Values) ([]durable
 }
 
 func (s *Server) removeDurable(ctx context.Context, req *api.DurableRequest) error {
+	var removed []string
 	return s.cluster.ChangeDurable(ctx, func(all shard.Prefixes) (shard.Prefixes, error) {
-		return slices.DeleteFunc(all, func(p string) bool { return slices.Contains(req.Prefixes, p) }), nil
+		removed = slices.DeleteFunc(slices.Clone(req.Prefixes), func(p string) bool { return !slices.Contains(all, p) })
+		return slices.DeleteFunc(all, func(p string) bool { return slices.Contains(removed, p) }), nil
 	}, func() error {
 		if req.Force {
 			return nil
 		}
-		parts, err := s.askAllDurable(ctx, nil)
-		for _, p := range req.Prefixes {
-			if n := sumPrefix(parts, p).Values; n > 0 {
-				return refuse("%q has %d values, which its removal deletes: pass --force if that is meant", p, n)
+		for _, p := range removed {
+			values, err := s.countOutside(ctx, p, nil)
+			if err != nil {
+				return err
+			}
+			if values > 0 {
+				return refuse("%q has %d values, which its removal deletes: pass --force if that is meant", p, values)
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -181,11 +189,7 @@ func (s *Server) narrowDurable(ctx context.Context, req *api.DurableRequest) err
 		if req.Force {
 			return nil
 		}
-		parts, err := s.askAllDurable(ctx, url.Values{"narrow": {req.Narrow}, "to": narrower})
-		var outside int64
-		for _, part := range parts {
-			outside += part.Outside
-		}
+		outside, err := s.countOutside(ctx, req.Narrow, narrower)
 		if outside > 0 {
 			return refuse("%q has %d values outside of these prefixes, which would be deleted: "+
 				"name their prefixes too, or pass --force if that is meant", req.Narrow, outside)
@@ -203,8 +207,7 @@ func (s *Server) declared(ctx context.Context, query url.Values) (api.Declared, 
 	for _, part := range parts {
 		switch {
 		case part.Failure != "":
-			return out, agreementError(refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
-				"delete values or raise --memory, and repeat the command", part.Node, part.Failure))
+			return out, agreementError(part.adoptionError())
 		case part.Changes < v.Durable.Changes:
 			out.Left++
 		default:
@@ -219,4 +222,13 @@ func (s *Server) declared(ctx context.Context, query url.Values) (api.Declared, 
 		}
 	}
 	return out, nil
+}
+
+// adoptionError explains why a node has left some values of a new prefix in its cache.
+func (part *durablePart) adoptionError() error {
+	if part.WaitingShards > 0 {
+		return refuse("the prefixes are declared, but some values on %s stay ordinary ones, because %s", part.Node, waitingText(part.WaitsFor))
+	}
+	return refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
+		"delete values or raise --memory, and repeat the command", part.Node, part.Failure)
 }

@@ -50,6 +50,9 @@ func (s *Server) flush(r *http.Request) (any, error) {
 func (s *Server) flushPrefix(ctx context.Context, prefix string) (any, error) {
 	before := s.prefixMerges(ctx)
 	if err := s.srv.FlushPrefix(ctx, prefix); err != nil {
+		if nodes := s.awaitedNodes(prefix); len(nodes) > 0 && s.srv.Durable().Cover([]byte(prefix)) {
+			return nil, httpError{http.StatusServiceUnavailable, "the flush is incomplete, because " + waitingText(nodes)}
+		}
 		return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 	}
 	done := api.Flushed{Shards: int64(s.srv.ShardCount()), Spared: s.spared(prefix)}

@@ -28,13 +28,17 @@ func (s *Server) keys(r *http.Request) (any, error) {
 	if fromNode(r.Context()) {
 		return s.srv.OwnPage(owner.Position(from), prefix, limit)
 	}
+	awaited := s.awaitedNodes(string(prefix))
 	keys, next, err := s.srv.ClusterPage(r.Context(), owner.Position(from), prefix, limit)
 	if err != nil {
 		return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 	}
+	if len(awaited) == 0 { // a shard may have been parked meanwhile
+		awaited = s.awaitedNodes(string(prefix))
+	}
 	shards := s.srv.ShardCount()
 	end := owner.EndPosition(shards)
-	out := api.Keys{Keys: []api.Key{}, Progress: float64(next) / float64(end)}
+	out := api.Keys{Keys: []api.Key{}, Progress: float64(next) / float64(end), WaitsFor: awaited}
 	if next < end {
 		out.Cursor = strconv.FormatUint(uint64(next), 16)
 	}

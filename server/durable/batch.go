@@ -57,8 +57,7 @@ func (p *part) appendSection(b []byte, now int64) []byte {
 //
 // After a refusal it gets whole records, because its copy may have expired. Small ones are not worth that second batch.
 func (p *part) needsOnlyHead(r record) bool {
-	const small = 1 << 10
-	return p.awaited && p.refusals == 0 && len(r) > small && r.written() <= p.confirmed
+	return p.awaited && p.refusals == 0 && r.isLarge() && r.written() <= p.confirmed
 }
 
 // Receive takes a batch from an owner, and passes the result to reply, which must not block. The result is empty if the batch

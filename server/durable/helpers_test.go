@@ -118,7 +118,10 @@ func (n *node) afterCrash() *node {
 type memoryDisk struct {
 	hangs   atomic.Bool
 	commits atomic.Int64
+	written atomic.Int64 // bytes of values
 	pending []func()
+
+	rowBytes, limit atomic.Int64 // of the last Shrink
 
 	mu   sync.Mutex
 	rows map[string][]byte
@@ -126,6 +129,7 @@ type memoryDisk struct {
 
 func (d *memoryDisk) Set(key, value []byte) {
 	k, v := string(key), bytes.Clone(value)
+	d.written.Add(int64(len(v)))
 	d.pending = append(d.pending, func() { d.rows[k] = v })
 }
 
@@ -148,6 +152,11 @@ func (d *memoryDisk) Commit() error {
 	d.pending = nil
 	d.commits.Add(1)
 	return nil
+}
+
+func (d *memoryDisk) Shrink(rowBytes, limit int64) {
+	d.rowBytes.Store(rowBytes)
+	d.limit.Store(limit)
 }
 
 func (d *memoryDisk) Close() error { return nil }

@@ -20,16 +20,26 @@ type Disk interface {
 	// Commit returns when the changes since the last one are synced. After a crash, the disk has all of them or none. It repeats a
 	// write that fails, and tells Store.NoteDisk. An error is final.
 	Commit() error
+	// Shrink gives disk space back in the background if the files take more than limit bytes. The rows need about rowBytes.
+	Shrink(rowBytes, limit int64)
 	Close() error
 }
 
 const (
-	// hangingSweeps is how many sweeps a commit may outlast. Counting them keeps a pause of the process from looking like a hang.
+	// hangingSweeps is how many sweeps a commit may wait without any sync returning. Counting sweeps keeps a pause of the process
+	// from looking like a hang.
 	hangingSweeps = 4
-	reopenEvery   = time.Second
+	// openingSweeps is that limit while the Disk opens. It first sorts all that its logs have, which takes seconds on a busy machine.
+	openingSweeps = 30
+
+	reopenEvery      = time.Second
+	shrinkCheckEvery = 5 * time.Second
 )
 
 var errHangs = errors.New("a sync has not returned for two seconds")
+
+// ErrWithheld is wrapped by the error of Files.Open while the node keeps a damaged journal for which some shards wait.
+var ErrWithheld = errors.New("some durable keys wait for its damaged journal")
 
 // journal is the part of a Store that writes.
 type journal struct {
@@ -40,7 +50,8 @@ type journal struct {
 	closed  chan struct{}
 
 	failure atomic.Pointer[error]
-	busy    atomic.Int32 // 0 between commits; otherwise 1 and the sweeps that the running one has outlasted
+	opening atomic.Bool
+	busy    atomic.Int32 // 0 between commits; otherwise 1 and the sweeps since the running one began, or since the last sync
 
 	mu    sync.Mutex // the innermost lock
 	dirty []*Shard
@@ -52,7 +63,13 @@ func (j *journal) init() {
 }
 
 // isStuck reports whether the disk takes no changes at present.
-func (j *journal) isStuck() bool { return j.failure.Load() != nil || j.busy.Load() > 1+hangingSweeps }
+func (j *journal) isStuck() bool {
+	limit := int32(hangingSweeps)
+	if j.opening.Load() {
+		limit = openingSweeps
+	}
+	return j.failure.Load() != nil || j.busy.Load() > 1+limit
+}
 
 // Files are those of a journal. Its goroutine calls the functions.
 type Files struct {
@@ -76,6 +93,16 @@ func (d *Store) NoteDisk(err error) {
 		d.journal.failure.Store(nil)
 	} else {
 		d.journal.failure.Store(&err)
+	}
+}
+
+// NoteSync tells the Store that a sync of the Disk has returned. So a slow disk does not count as one that hangs.
+func (d *Store) NoteSync() {
+	for j := &d.journal; ; {
+		sweeps := j.busy.Load()
+		if sweeps <= 1 || j.busy.CompareAndSwap(sweeps, 1) {
+			return
+		}
 	}
 }
 
@@ -152,22 +179,20 @@ func (d *Store) writeJournal(files Files) (isIdle bool) {
 	j := &d.journal
 	d.room.forDisk.Store(files.Memory)
 	signal(d.room.grown)
-	j.busy.Store(1)
-	disk, err := files.Open()
-	for ; err != nil; disk, err = files.Open() {
-		d.NoteDisk(err)
-		select {
-		case <-time.After(reopenEvery):
-		case <-j.closing:
-			return false
-		}
+	disk, isOpen := d.openJournal(files)
+	if !isOpen {
+		return false
 	}
-	d.NoteDisk(nil)
+	shrinkCheck := time.NewTicker(shrinkCheckEvery)
+	defer shrinkCheck.Stop()
 	w := journalWriter{disk: disk, journal: j}
+	var err error
 	for isLast := false; !isLast && !isIdle && err == nil; {
 		j.busy.Store(0)
 		select {
 		case <-j.wake:
+		case <-shrinkCheck.C:
+			disk.Shrink(d.diskSpace())
 		case <-j.closing:
 			isLast = true
 		}
@@ -180,4 +205,25 @@ func (d *Store) writeJournal(files Files) (isIdle bool) {
 	}
 	d.NoteDisk(err)
 	return isIdle && err == nil
+}
+
+// openJournal repeats Files.Open until it succeeds, or until Stop.
+func (d *Store) openJournal(files Files) (disk Disk, isOpen bool) {
+	j := &d.journal
+	j.opening.Store(true)
+	j.busy.Store(1)
+	for {
+		disk, err := files.Open()
+		d.NoteDisk(err)
+		if err == nil {
+			j.busy.Store(0)
+			j.opening.Store(false)
+			return disk, true
+		}
+		select {
+		case <-time.After(reopenEvery):
+		case <-j.closing:
+			return nil, false
+		}
+	}
 }

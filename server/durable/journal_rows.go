@@ -15,6 +15,21 @@ import (
 //	shard (u32, big-endian) · key  the record, with its times by the wall clock
 const rowHead = 4
 
+// diskSpace returns about how many bytes the rows of all values need on the disk, and how many the files may take before they
+// are rewritten. That limit is twice the values, unless the values are so small that their rows alone would pass it.
+func (d *Store) diskSpace() (rowBytes, limit int64) {
+	const perRow, slack = 64, 16 << 20
+	var valueBytes int64
+	d.each(func(s *Shard) {
+		for i := range s.spaces {
+			in := &s.spaces[i]
+			valueBytes += in.valueBytes
+			rowBytes += in.valueBytes + 2*in.keyBytes + perRow*int64(in.len()) // the record repeats the key
+		}
+	})
+	return rowBytes, max(2*valueBytes, rowBytes+rowBytes/8) + slack
+}
+
 // logging is the part of a Shard that the journal lacks.
 type logging struct {
 	unlogged []byte // keys, each after its length
@@ -96,8 +111,10 @@ func (w *journalWriter) round() error {
 		for w.bytes = 0; n < len(rest) && w.bytes < commitBytes; n++ {
 			w.add(rest[n])
 		}
-		if err := w.disk.Commit(); err != nil {
-			return err
+		if w.bytes > 0 { // otherwise the only changes are ends that may lag
+			if err := w.disk.Commit(); err != nil {
+				return err
+			}
 		}
 		for _, s := range rest[:n] {
 			s.mu.Lock()
@@ -126,7 +143,7 @@ func (w *journalWriter) add(s *Shard) {
 	if epoch := s.store.wallEpoch(); s.rewrites {
 		for i := range s.spaces {
 			for r := range s.spaces[i].all() {
-				w.addKey(s, r.key(), epoch)
+				w.addRecord(s, r, epoch)
 			}
 		}
 	} else {
@@ -142,15 +159,24 @@ func (w *journalWriter) add(s *Shard) {
 	s.syncing, s.waiting, s.composed = s.waiting, 0, s.changes
 }
 
+// addKey adds the present state of a key, unless the journal has it.
 func (w *journalWriter) addKey(s *Shard, key []byte, epoch int64) {
-	w.key = append(w.key[:rowHead], key...)
 	if !s.Covers(key) || s.record(key) == nil {
+		w.key = append(w.key[:rowHead], key...)
 		w.disk.Delete(w.key)
 		w.bytes += len(w.key)
 		return
 	}
+	if r := s.record(key); r[atBits]&bitLogged == 0 {
+		w.addRecord(s, r, epoch)
+	}
+}
+
+func (w *journalWriter) addRecord(s *Shard, r record, epoch int64) {
+	w.key = append(w.key[:rowHead], r.key()...)
+	w.set(r.appendTo(w.value[:0], epoch))
+	r[atBits] = r[atBits]&^bitEndLags | bitLogged
 	s.hasRows = true
-	w.set(s.record(key).appendTo(w.value[:0], epoch))
 }
 
 func (w *journalWriter) set(value []byte) {
@@ -175,9 +201,11 @@ func (d *Store) ReadJournal(read func(visit func(key, value []byte) error) error
 		if len(key) == rowHead {
 			return s.readLabel(value)
 		}
-		if s.hasRows = true; !s.apply(value, epoch) {
+		s.hasRows = true
+		if !s.apply(value, epoch) || !s.Covers(key[rowHead:]) || s.record(key[rowHead:]) == nil {
 			return errMalformed
 		}
+		s.record(key[rowHead:])[atBits] |= bitLogged
 		return nil
 	})
 }

@@ -3,6 +3,7 @@ package durable
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -230,5 +231,61 @@ func TestSchedule_D10_ASlidingReadWaitsOnlyIfItShortensALife(t *testing.T) {
 		a.slide("cart:1", 2*time.Hour)
 		require.False(t, a.Settled(0), "a move takes the last extension along")
 		require.EqualValues(t, 2*time.Hour, b.item("cart:1").Expires-b.Clock())
+	})
+}
+
+func TestASlowDiskDoesNotHang(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, _, _ *node) {
+		a.disk.hangs.Store(true)
+		stored := a.set("cart:1", "x")
+		for range 10 { // the commit waits behind the syncs of a flush
+			time.Sleep(300 * time.Millisecond)
+			a.NoteSync()
+			require.NoError(t, a.DiskError())
+		}
+		require.Equal(t, "waits", stored())
+		time.Sleep(3 * time.Second)
+		require.Equal(t, errHangs, a.DiskError())
+	})
+}
+
+func TestOpeningIsNoHang(t *testing.T) {
+	for takes, want := range map[time.Duration]string{12 * time.Second: "left", time.Minute: "failed"} {
+		withNodes(t, func(t *testing.T, a, _, _ *node) {
+			next := a.afterCrash()
+			next.UseJournal(Files{Open: func() (Disk, error) {
+				time.Sleep(takes)
+				return next.disk, nil
+			}})
+			next.Declare(next.number, testTTL, carts)
+			next.own(2, 10, none, none)
+			stored := next.set("cart:1", "x")
+			time.Sleep(20 * time.Second)
+			require.Equal(t, want, stored(), takes)
+			require.Equal(t, want == "failed", next.DiskError() != nil, takes)
+			next.Stop()
+		})
+	}
+}
+
+func TestTheLimitOfTheFilesFollowsTheValues(t *testing.T) {
+	const slack = 16 << 20
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		for i := range 10 {
+			a.set(fmt.Sprint("cart:", i), strings.Repeat("x", 20_000))
+			a.set(fmt.Sprint("cart:", i), strings.Repeat("x", 19_000))
+		}
+		time.Sleep(shrinkCheckEvery + moment)
+		for _, n := range []*node{a, b} {
+			require.EqualValues(t, 2*190_000+slack, n.disk.limit.Load())
+			require.InDelta(t, 190_500, n.disk.rowBytes.Load(), 500)
+		}
+		for i := range 10 {
+			a.delete(fmt.Sprint("cart:", i))
+		}
+		a.set("cart:small", "x")
+		time.Sleep(shrinkCheckEvery)
+		require.Greater(t, a.disk.limit.Load()-slack, a.disk.rowBytes.Load(), "or the journal would be rewritten again and again")
+		require.Less(t, a.disk.rowBytes.Load(), int64(100))
 	})
 }

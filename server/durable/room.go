@@ -71,6 +71,9 @@ func (d *Store) keepReserve() {
 	}
 }
 
+// IsCrowded reports whether the values take far more than their Room, as they may after a start with less memory.
+func (d *Store) IsCrowded() bool { return d.room.crowded() }
+
 // Usage describes the durable values of a node.
 type Usage struct {
 	Declared   shard.Declaration
@@ -97,18 +100,20 @@ func (d *Store) Usage() Usage {
 	return u
 }
 
-// CountOutside counts the owned values within a declared prefix that none of the narrower ones covers.
-func (d *Store) CountOutside(prefix string, narrower shard.Prefixes) (values int64) {
+// CountOutside counts the values within a declared prefix that none of the narrower ones covers. It also returns the shards that it
+// has counted, which are those whose values this node owns at present.
+func (d *Store) CountOutside(prefix string, narrower shard.Prefixes) (values int64, counted []shard.ID) {
 	now := d.Clock()
 	d.each(func(s *Shard) {
 		if !s.owns || !s.Covers([]byte(prefix)) {
 			return
 		}
+		counted = append(counted, s.number)
 		for r := range s.spaceOf([]byte(prefix)).all() {
 			if now < r.end() && !narrower.Cover(r.key()) {
 				values++
 			}
 		}
 	})
-	return values
+	return values, counted
 }

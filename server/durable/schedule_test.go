@@ -179,7 +179,9 @@ func TestSchedule_D4_NarrowingKeepsTheValuesWithin(t *testing.T) {
 			a.set(key, key)
 		}
 		narrower := shard.Prefixes{"cart:a:", "cart:c:", "job:"}
-		require.EqualValues(t, 1, a.CountOutside("cart:", narrower))
+		outside, counted := a.CountOutside("cart:", narrower)
+		require.EqualValues(t, 1, outside)
+		require.Equal(t, []shard.ID{0}, counted)
 		b.Declare(b.number, testTTL, shard.Declaration{Changes: 2, Prefixes: narrower, Since: []uint64{1, 1, 1}})
 		require.Equal(t, "cart:a:1cart:c:1job:1", b.value("cart:a:1")+b.value("cart:c:1")+b.value("job:1"))
 		c.Declare(c.number, testTTL, shard.Declaration{Changes: 2, Prefixes: narrower, Since: []uint64{1, 1, 1}})

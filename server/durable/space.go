@@ -12,8 +12,10 @@ import (
 // space has the records of one prefix in one shard. They are ordered by their Place, so that a walk can continue anywhere.
 type space struct {
 	index    *btree.BTreeG[entry] // nil without records
-	bytes    int64
-	firstEnd int64 // no record expires earlier
+	bytes    int64                // of memory
+	firstEnd int64                // no record expires earlier
+
+	keyBytes, valueBytes int64 // the sums of their lengths
 }
 
 // Place is the high half of a key's hash, or EndPlace.
@@ -78,7 +80,8 @@ func (in *space) put(r record) record {
 		in.bytes, in.firstEnd = indexBytes, r.end()
 	}
 	old, _ := in.index.ReplaceOrInsert(entryOf(r))
-	in.bytes += r.cost() - record(old.bytes).cost()
+	in.count(r, 1)
+	in.count(old.bytes, -1)
 	in.firstEnd = min(in.firstEnd, r.end())
 	return old.bytes
 }
@@ -89,11 +92,20 @@ func (in *space) remove(key []byte) record {
 		return nil
 	}
 	old, _ := in.index.Delete(entryFor(key))
-	in.bytes -= record(old.bytes).cost()
+	in.count(old.bytes, -1)
 	if in.index.Len() == 0 {
 		*in = space{}
 	}
 	return old.bytes
+}
+
+// count adds a record to the sums, or subtracts it if sign is -1. r may be nil.
+func (in *space) count(r record, sign int64) {
+	if r != nil {
+		in.bytes += sign * r.cost()
+		in.keyBytes += sign * int64(len(r.key()))
+		in.valueBytes += sign * int64(len(r.value()))
+	}
 }
 
 // all returns the records. The space must not change meanwhile.

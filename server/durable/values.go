@@ -180,7 +180,7 @@ func (s *Shard) Update(_ uint64, key []byte, it lease.Item) bool {
 		return false
 	}
 	it.Stored = r.time(atStored)
-	s.writeHead(r, &it)
+	s.changeHead(r, &it, s.store.Clock())
 	if s.slides {
 		s.noteSlide(key)
 	} else {
@@ -300,7 +300,7 @@ func (s *Shard) apply(records []byte, now int64) bool {
 		case !w.onlyHead:
 			s.write(old, w.key, &w.item)
 		case old != nil:
-			s.writeHead(old, &w.item)
+			s.changeHead(old, &w.item, s.store.Clock())
 		default:
 			return false
 		}

@@ -106,7 +106,9 @@ func (s *Shard) failOldWaits() {
 			w.then(false)
 			continue
 		}
-		w.sweeps++
+		if !s.store.journal.opening.Load() { // on a slow disk, opening takes longer than a takeover
+			w.sweeps++
+		}
 		younger = append(younger, w)
 	}
 	s.waiters = younger

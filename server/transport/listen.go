@@ -10,14 +10,35 @@ import (
 	"time"
 )
 
-// ErrListen wraps all errors of Listen.
+// ErrListen wraps all errors of Listen and Bind.
 var ErrListen = errors.New("cannot listen for clients")
 
 // Listen listens on TCP addresses and, unless its path is empty, on a Unix socket with the
 // given permissions.
-func Listen(addresses []string, socket string, mode fs.FileMode) (list []net.Listener, err error) {
+func Listen(addresses []string, socket string, mode fs.FileMode) ([]net.Listener, error) {
+	return open(net.Listen, addresses, socket, mode)
+}
+
+// Bind is Listen, but on Linux its TCP ports refuse connections until Transport.Listen. Elsewhere, and on the Unix socket, clients
+// can connect at once, and wait for Transport.Serve.
+func Bind(addresses []string, socket string, mode fs.FileMode) ([]net.Listener, error) {
+	return open(bindTCP, addresses, socket, mode)
+}
+
+// Listen lets clients connect to the listeners of Bind. It does nothing after Refuse.
+func (t *Transport) Listen() error {
+	for _, ln := range t.listeners {
+		if err := listenTCP(ln); err != nil && !errors.Is(err, net.ErrClosed) {
+			return fmt.Errorf("%w: %w", ErrListen, err)
+		}
+	}
+	return nil
+}
+
+func open(openTCP func(network, address string) (net.Listener, error), addresses []string, socket string, mode fs.FileMode,
+) (list []net.Listener, err error) {
 	for _, address := range addresses {
-		ln, err := net.Listen(family(address), address)
+		ln, err := openTCP(family(address), address)
 		if err != nil {
 			closeAll(list)
 			return nil, fmt.Errorf("%w: %w", ErrListen, err)

@@ -54,6 +54,7 @@ type agent struct {
 	trouble    trouble
 	serving    servingNodes
 	backups    backupState
+	withheld   withheldJournal
 	routed     uint64       // version of the Host's map
 	routeAt    control.Mono // when it may get the next one
 	owned      int          // an own shard at the last look of isDrained
@@ -84,8 +85,9 @@ func newAgent(n *Node, h Host) *agent {
 	return &agent{
 		n: n, host: h, holder: holder, endedLives: signLock(n.lock, n.life),
 		usedEpochs: make(map[shard.ID]shard.Epoch), moves: make(map[shard.ID]*move),
-		serving: servingNodes{served: make(map[string]servingNode)},
-		sent:    longAgo, requested: longAgo, failed: longAgo,
+		serving:  servingNodes{served: make(map[string]servingNode)},
+		withheld: n.newWithheldJournal(),
+		sent:     longAgo, requested: longAgo, failed: longAgo,
 	}
 }
 
@@ -173,6 +175,7 @@ func (a *agent) wake() time.Duration {
 		a.stopServing()
 		return every
 	}
+	a.tendWithheld(now)
 	a.route(a.n.cfg.Clock().Mono)
 	a.extend(now)
 	if a.n.io.DiskError() != nil {
@@ -202,7 +205,7 @@ func (a *agent) wake() time.Duration {
 		switch {
 		case alone && a.needsNoRenewal(now.Mono):
 		case !alone && unpublished && a.session == 0: // a session would get shards by the former weight
-		case a.trouble.isSilent:
+		case a.trouble.isSilent, a.withheld.phase == awaitsSessionEnd:
 		default:
 			a.renewed = now.Mono
 			for _, e := range a.holder.Send(now) {

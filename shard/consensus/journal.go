@@ -39,7 +39,7 @@ func (n *Node) Claim(j Journal) {
 	n.unclaimed.Store(true)
 }
 
-// loadedShards returns for how many shards, counted from the first, the Host has all that a former session has confirmed.
+// loadedShards returns for how many shards, counted from the first, a former session has put its values into this journal.
 func (n *Node) loadedShards(st *control.State, id shard.Session) int {
 	switch s := st.Sessions[id]; {
 	case s.Node != n.id.Node, s.Life == n.life:

@@ -100,7 +100,7 @@ func (l *leader) step() {
 	if term != l.term {
 		l.depose(term)
 	}
-	if !l.leads && time.Since(l.proposedTerm) > queueLimit {
+	if !l.leads && time.Since(l.proposedTerm) > queueLimit && l.clusterExists() {
 		l.proposedTerm = time.Now()
 		f := l.submit(control.Term{Term: term, Node: l.n.id.Node})
 		l.futures.Go(func() { l.announce(f) })
@@ -117,6 +117,12 @@ func (l *leader) step() {
 		l.queue.add(e)
 	}
 	l.proposeQueued(sessions)
+}
+
+// clusterExists reports whether Init was applied. An earlier Term would be refused, and its repetition would delay the first shards.
+func (l *leader) clusterExists() (exists bool) {
+	l.n.fsm.view(func(st *control.State) { exists = st.Cluster != "" })
+	return exists
 }
 
 // proposeQueued proposes the renewals before all else. Raft writes entries with one sync only if their proposers wait at the same time, so each

@@ -44,3 +44,12 @@ func _(a *agent, s control.Session, here, there string) {
 func _(v string) {
 	mutant.New("L11: an old release gets a session").Args("-test.run=^TestSchedule_L11").In((*Node).register).Always(v == "")
 }
+
+func _(a *agent, st *control.State, id shard.Session) {
+	mutant.New("D15: an old State ends the withholding").Args("-test.run=^TestSchedule_D15").
+		In((*agent).nextWithholding).Never(st.Index < a.withheld.index)
+	mutant.New("D15: a damaged journal claims its session").Args("-test.run=^TestSchedule_D15").
+		In((*agent).nextWithholding).Never(a.n.loadedShards(st, id) > 0)
+	mutant.New("D15: a damaged journal claims its parked copies").Args("-test.run=^TestSchedule_D15").
+		In((*agent).nextWithholding).Never(st.WaitsFor(a.n.id.Node, a.n.journal.ID))
+}

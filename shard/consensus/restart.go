@@ -75,6 +75,15 @@ func (n *Node) WasAlone() (bool, error) {
 	return err == nil && len(stored.voters.Servers) <= 1, err
 }
 
+// IsOnlyNode is WasAlone, unless this node has just formed a cluster for which others wait. Call it after Enter and before Run.
+func (n *Node) IsOnlyNode() bool {
+	if n.id.Phase == forming && len(n.cfg.Join) > 0 {
+		return n.cfg.BootstrapExpect == 1
+	}
+	alone, _ := n.WasAlone() // Run reports the error
+	return alone
+}
+
 // StoredUsers returns the document of users in the log on the disk. It is not known for a node that has just joined, or whose log
 // cannot be read. Call it after Enter and before Run.
 func (n *Node) StoredUsers() (document string, known bool) {

@@ -70,8 +70,16 @@ func NewHolder(node, birth string, life uint64) *Holder {
 	return &Holder{node: node, birth: birth, life: life}
 }
 
-// NameJournal precedes the first Send.
-func (h *Holder) NameJournal(id JournalID) { h.count = uint64(id) << journalShift }
+// NameJournal sets the journal that the next registrations name. The Holder must have no session, and takes none that an earlier
+// registration gets.
+func (h *Holder) NameJournal(id JournalID) {
+	h.count = uint64(id) << journalShift
+	h.sent = h.sent[:0]
+}
+
+// WithholdJournal lets the next registrations name no journal. The parked copies of the node then stay, but its session does not
+// get them. It must precede the first Send.
+func (h *Holder) WithholdJournal() { h.count = withheldCount }
 
 // Send returns what to send to the leader now; the clocks are read just before. That is a
 // renewal or, without a session, a registration, with another release while the last session

@@ -184,7 +184,7 @@ func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume 
 	mutant.New("D13: the owner in between becomes the backup").In((*State).settle).Skip(s.dropBackups)
 	mutant.New("D13: the last copies are released").In((*Grantor).Keeps).Never(st.canPark())
 	mutant.New("D13: an heir expires").In((*Grantor).awaits).Never(st.mayInherit(ended))
-	mutant.New("D13: the last release gets a Park").In((*Grantor).toPark).Never(!st.canPark())
+	mutant.New("D13: a session without a journal is parked").In((*Grantor).toPark).Never(!st.canPark())
 	mutant.New("D9: a leader is always heard").In((*Grantor).Unheard).Always(heard > len(voters)/2)
 	mutant.New("D1: the first declaration gives no ids").In((*State).applyDeclare).Skip(st.dropValues)
 }

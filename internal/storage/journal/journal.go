@@ -1,11 +1,13 @@
 // Package journal keeps keys and values in a Pebble database that survives failed writes.
 //
 // Pebble ends the process after such a failure, but a node must go on serving its cached rows. So a write that fails is repeated
-// until it succeeds, and to Pebble a full disk looks like a slow one.
+// until it succeeds, and to Pebble a full disk looks like a slow one. The package also finds damage that Pebble
+// overlooks, and gives the disk space of deleted rows back.
 package journal
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -23,6 +25,8 @@ type Config struct {
 	Log        *slog.Logger
 	// Trouble gets the error of each write that will be repeated, and nil when all of them have succeeded. Any goroutine calls it.
 	Trouble func(error)
+	// Synced is called after each sync that succeeds. One commit, or an Open, may wait for many of them. Any goroutine calls it.
+	Synced func()
 
 	files vfs.FS // for tests
 }
@@ -39,12 +43,14 @@ func (c *Config) fs() vfs.FS {
 	return c.files
 }
 
+func (c *Config) path(name string) string { return c.fs().PathJoin(c.Dir, name) }
+
 // options suit a database that only a start reads.
-func (c *Config) options() *pebble.Options {
+func (c *Config) options(files vfs.FS) *pebble.Options {
 	o := &pebble.Options{
-		FS: c.fs(), Logger: logger{c.Log},
+		FS: files, Logger: logger{c.Log},
 		FormatMajorVersion: pebble.FormatWALSyncChunks, // it tells damage within the log from a torn end
-		MemTableSize:       uint64(c.tableSize()), CacheSize: mebibyte, MaxOpenFiles: 100,
+		MemTableSize:       uint64(c.tableSize()), CacheSize: mebibyte, MaxOpenFiles: 100, MaxManifestFileSize: mebibyte,
 		L0CompactionThreshold: 8, L0StopWritesThreshold: 64, DisableTableStats: true,
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(pebble.DataCorruptionInfo) {}, // the default ends the process; the read or compaction fails anyway
@@ -59,11 +65,16 @@ func (c *Config) options() *pebble.Options {
 	return o
 }
 
-// Read visits the keys of a journal that is not open, in their order. It writes nothing, so it works on a full disk.
-func (c *Config) Read(visit func(key, value []byte) error) error {
-	o := c.options()
+func (c *Config) openToRead(files vfs.FS) (*pebble.DB, error) {
+	o := c.options(files)
 	o.ReadOnly, o.ErrorIfNotExists = true, true
-	db, err := pebble.Open(c.Dir, o)
+	return pebble.Open(c.Dir, o)
+}
+
+// Read visits the keys of a journal that is not open, in their order. It writes nothing, so it works on a full disk.
+// It may visit an older state unless Check has succeeded.
+func (c *Config) Read(visit func(key, value []byte) error) error {
+	db, err := c.openToRead(c.fs())
 	if err != nil {
 		return err
 	}
@@ -79,26 +90,58 @@ func (c *Config) Read(visit func(key, value []byte) error) error {
 
 // DB is an open journal, for one goroutine.
 type DB struct {
-	db    *pebble.DB
-	batch *pebble.Batch
-	files *patientFS
+	config *Config
+	db     *pebble.DB
+	files  *patientFS
+
+	commit    uint64        // the number of the last one
+	batch     *pebble.Batch // of the next one
+	confirmed vfs.File      // see ConfirmedName
+
+	shrinker shrinker
 }
 
-// Open opens the journal, or creates it in an empty directory if isNew.
+// Open opens the journal, or creates it in an empty directory if isNew. From then on, its present state counts as whole.
 func (c *Config) Open(isNew bool) (*DB, error) {
-	o := c.options()
-	files := &patientFS{FS: o.FS, trouble: c.Trouble}
-	o.FS, o.ErrorIfNotExists, o.ErrorIfExists = files, !isNew, isNew
-	db, err := pebble.Open(c.Dir, o)
-	if err != nil {
+	d := &DB{config: c, files: &patientFS{FS: c.fs(), trouble: c.Trouble, synced: c.Synced}}
+	o := c.options(d.files)
+	o.ErrorIfNotExists, o.ErrorIfExists = !isNew, isNew
+	var err error
+	if d.db, err = pebble.Open(c.Dir, o); err != nil {
 		return nil, err
 	}
-	if isNew {
-		if err := db.Flush(); err != nil { // the first log of a new database has an older format, which hides damage
-			return nil, errors.Join(err, db.Close())
-		}
+	if d.confirmed, err = c.fs().OpenReadWrite(c.path(ConfirmedName), vfs.WriteCategoryUnspecified); err != nil {
+		return nil, errors.Join(err, d.db.Close())
 	}
-	return &DB{db, db.NewBatch(), files}, nil
+	if err := d.begin(isNew); err != nil {
+		return nil, errors.Join(err, d.confirmed.Close(), d.db.Close())
+	}
+	d.shrinker.ctx, d.shrinker.cancel = context.WithCancel(context.Background())
+	return d, nil
+}
+
+// begin prepares the first commit of this process.
+func (d *DB) begin(isNew bool) (err error) {
+	if d.commit, err = lastCommit(d.db); err != nil {
+		return err
+	}
+	d.batch = newBatch(d.db, d.commit+1)
+	switch {
+	case isNew: // the first log of a new database has an older format, which hides damage
+		err = d.db.Flush()
+	case d.commit == 0: // stored data of 0.16.0: without a number in the tables, their loss would leave no gap
+		err = errors.Join(d.Commit(), d.db.Flush())
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.noteCommit(), d.confirmed.Sync()) // the file has a higher number if an older state was accepted
+}
+
+// noteCommit writes the number of the last commit into its file, without a sync.
+func (d *DB) noteCommit() error {
+	_, err := d.confirmed.WriteAt([]byte(confirmation{d.commit, *d.files.newestLog.Load()}.line()), 0)
+	return err
 }
 
 // Set adds to the next commit, as do Delete and DeleteRange. Only a batch with an index could fail.
@@ -113,14 +156,21 @@ func (d *DB) DeleteRange(from, next []byte) { _ = d.batch.DeleteRange(from, next
 // Commit returns when all changes are synced. After a crash, the database has all of them or none.
 func (d *DB) Commit() error {
 	err := errors.Join(d.batch.Commit(pebble.Sync), d.batch.Close())
-	d.batch = d.db.NewBatch()
+	if err == nil {
+		d.commit++
+		_ = d.noteCommit() // the file may lag
+	}
+	d.batch = newBatch(d.db, d.commit+1)
 	return err
 }
 
 // Close drops the changes since the last commit.
 func (d *DB) Close() error {
+	d.shrinker.cancel()
+	d.shrinker.running.Wait()
 	d.files.closing.Store(true)
-	return errors.Join(d.batch.Close(), d.db.Close())
+	_ = d.confirmed.Sync() // the file may lag
+	return errors.Join(d.batch.Close(), d.db.Close(), d.confirmed.Close())
 }
 
 type logger struct{ *slog.Logger }

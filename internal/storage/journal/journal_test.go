@@ -23,6 +23,7 @@ import (
 type faultyDisk struct {
 	*vfs.MemFS
 	full, syncsFail  atomic.Bool
+	nearlyFull       atomic.Bool // it says so, but takes all writes
 	tableSyncsToFail atomic.Int32
 	trouble          atomic.Pointer[error]
 }
@@ -68,7 +69,9 @@ func (f *faultyFile) SyncData() error {
 }
 
 func (d *faultyDisk) config() *Config {
-	return &Config{Dir: "journal", Log: slog.New(slog.DiscardHandler), Trouble: func(err error) { d.trouble.Store(&err) }, files: d}
+	return &Config{
+		Dir: "journal", Log: slog.New(slog.DiscardHandler), Trouble: func(err error) { d.trouble.Store(&err) }, Synced: func() {}, files: d,
+	}
 }
 
 func (d *faultyDisk) afterPowerFailure() *faultyDisk {
@@ -85,7 +88,7 @@ func (d *faultyDisk) rows(t *testing.T) map[string]string {
 }
 
 func (d *faultyDisk) endsCleanly(t *testing.T) bool {
-	isClean, err := d.config().EndsCleanly()
+	isClean, err := d.config().Check()
 	require.NoError(t, err)
 	return isClean
 }
@@ -183,7 +186,7 @@ func TestDamageIsNeverTakenForACleanEnd(t *testing.T) {
 	after.damage(t, "the first value")
 	require.Error(t, after.config().Read(func(_, _ []byte) error { return nil }))
 
-	after = d.afterPowerFailure()
+	after = d.afterPowerFailure() // so the number of the last commit is lost
 	after.damage(t, "the last value")
 	require.NotContains(t, after.rows(t), "c")
 	require.False(t, after.endsCleanly(t))

@@ -1,7 +1,8 @@
 package journal
 
 import (
-	"strings"
+	"errors"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,10 @@ const retryEvery = 200 * time.Millisecond
 type patientFS struct {
 	vfs.FS
 	trouble func(error)
+	synced  func()
 	closing atomic.Bool
+
+	newestLog atomic.Pointer[string] // its name, without the directory
 
 	mu      sync.Mutex
 	failing int // operations
@@ -48,18 +52,29 @@ func (p *patientFS) open(name string, try func() (vfs.File, error)) (vfs.File, e
 		f, err = try()
 		return err
 	})
-	if strings.HasSuffix(name, ".sst") {
+	if isTableName(name) {
 		return &tableFile{File: f, fs: p}, nil
 	}
-	return &patientFile{File: f, fs: p}, nil
+	file := &patientFile{File: f, fs: p, isLog: isLogName(name)}
+	if file.isLog {
+		p.newestLog.Store(new(p.PathBase(name)))
+		p.repeat(file.readSize)
+	}
+	return file, nil
 }
 
 func (p *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return p.open(name, func() (vfs.File, error) { return p.FS.Create(name, c) })
 }
 
+// ReuseForWrite creates a new log if the old one is gone, as it is after DB.Shrink.
 func (p *patientFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	_ = p.Rename(from, to) // it does not fail
+	p.repeat(func() error {
+		if err := p.FS.Rename(from, to); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
 	return p.open(to, func() (vfs.File, error) { return p.FS.OpenReadWrite(to, c) })
 }
 
@@ -81,6 +96,14 @@ type patientFile struct {
 	unsynced []byte // those that follow
 	size     int64  // of a log, which has zeros or an earlier log after them
 	isLog    bool
+}
+
+func (f *patientFile) readSize() error {
+	info, err := f.Stat()
+	if err == nil {
+		f.size = info.Size()
+	}
+	return err
 }
 
 // zeros go ahead of a log. Most of its syncs then overwrite blocks, and need no commit of the file system's own journal.
@@ -113,6 +136,7 @@ func (f *patientFile) sync(sync func() error) error {
 		hasFailed = true
 		return sync()
 	})
+	f.fs.synced()
 	if len(f.unsynced) > 0 { // several goroutines may sync a directory
 		f.synced, f.unsynced = f.synced+int64(len(f.unsynced)), f.unsynced[:0]
 	}
@@ -125,10 +149,11 @@ func (f *patientFile) SyncData() error { return f.sync(f.File.SyncData) }
 // SyncTo does nothing, because it could take the report of a failure from the next sync.
 func (f *patientFile) SyncTo(int64) (fullSync bool, _ error) { return false, nil }
 
-// Preallocate is called only for a log, and leaves that work to Write.
-func (f *patientFile) Preallocate(int64, int64) error {
-	if info, err := f.Stat(); err == nil {
-		f.size, f.isLog = info.Size(), true
-	}
+// Preallocate leaves its work to Write.
+func (f *patientFile) Preallocate(int64, int64) error { return nil }
+
+// Close ignores an error, for which Pebble would end the process. Pebble has synced all that it relies on.
+func (f *patientFile) Close() error {
+	_ = f.File.Close()
 	return nil
 }

@@ -34,11 +34,12 @@ func (f *tableFile) sync(sync func() error) error {
 	if f.fs.closing.Load() {
 		return errClosing
 	}
-	err := sync()
-	if err != nil {
+	if err := sync(); err != nil {
 		time.Sleep(time.Second) // Pebble begins again at once
+		return err
 	}
-	return err
+	f.fs.synced()
+	return nil
 }
 
 func (f *tableFile) Sync() error     { return f.sync(f.File.Sync) }

@@ -1,5 +1,6 @@
 /* The last copies of a durable value: an owner and its backup are cut off, crash, stop and start, alone or together, and may lose
- * their disks. A change makes the next version; 0 is a lost value. The other nodes keep a leader, which may park at any time.
+ * their disks, or the end of their journals. A change makes the next version; 0 is a lost value. The other nodes keep a leader,
+ * which may park at any time.
  * Assumed: the model backups, for fills, moves and late batches; and that the leader has noticed a node's silence before it
  * ends the session of that node's partner.
  *
@@ -19,7 +20,9 @@ mtype = { Nothing,
 	KeepLast,      /* the leader refuses the Release of such a session */
 	ParkBoth,      /* Park names the copy of the backup too */
 	NamedCopy,     /* a journal counts only if the State names it */
-	DropBackup     /* an owner that resumes has no backup */
+	DropBackup,    /* an owner that resumes has no backup */
+	WithholdRoles, /* a node whose journal is behind does not claim its former session */
+	WithholdCopy   /* nor its parked copy */
 };
 #include "rules.h"
 #define NONE 2
@@ -34,6 +37,7 @@ bit parked[2], draining[2];
 bit releasing[2];  /* a proposal under way */
 byte phase[2], value[2] = 1, disk[2] = 1;
 bit broken[2];  /* the journal of its session is lost */
+bit behind[2];  /* its journal lacks a change that it has synced */
 bit unsynced[2], unsent;
 byte newest = 1, shown = 1, faults;
 
@@ -43,6 +47,7 @@ byte newest = 1, shown = 1, faults;
 #define AWAITED (!broken[n] && (owner == n && backup == NONE && rule(AwaitAlone) || \
 	owner == n && backup != NONE && !PARTNER_COUNTS && rule(AwaitOwner) || backup == n && !PARTNER_COUNTS && rule(AwaitBackup)))
 #define SILENT(n) (phase[n] != UP && phase[n] != STOPPING)
+#define WITHHOLDS (behind[n] && (HAS_ROLE && rule(WithholdRoles) || parked[n] && rule(WithholdCopy)))  /* agent.nextWithholding */
 #define MAY_FAIL (faults < FAULTS)
 
 inline endSession() {  /* State.endSession */
@@ -71,7 +76,8 @@ proctype Node(byte n) {
 	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = CUT }
 	:: d_step { phase[n] == CUT -> phase[n] = UP }
 	:: d_step { MAY_FAIL && phase[n] != DOWN -> faults++; crash(n) }
-	:: d_step { MAY_FAIL && phase[n] == DOWN && !broken[n] -> faults++; broken[n] = 1; disk[n] = 0 }
+	:: d_step { MAY_FAIL && phase[n] == DOWN && !broken[n] -> faults++; broken[n] = 1; behind[n] = 0; disk[n] = 0 }
+	:: d_step { MAY_FAIL && phase[n] == DOWN && disk[n] > 0 -> faults++; behind[n] = 1; disk[n]-- }
 	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = STOPPING; draining[n] = 1 }
 	:: d_step { phase[n] == STOPPING -> disk[n] = value[n]; crash(n); releasing[n] = HAS_ROLE }
 
@@ -84,12 +90,12 @@ proctype Node(byte n) {
 	   }
 
 	:: d_step { phase[n] == DOWN -> phase[n] = STARTING; value[n] = disk[n] }  /* member.loadJournal */
-	:: d_step { phase[n] == STARTING ->
+	:: d_step { phase[n] == STARTING && !WITHHOLDS ->
 		if
 		:: broken[n] -> when(HAS_ROLE, endSession()); parked[n] = 0  /* agent.endPredecessors, State.isGone */
 		:: else -> when(owner == n && rule(DropBackup), backup = NONE)  /* State.applyResume */
 		fi;
-		phase[n] = UP; broken[n] = 0; draining[n] = 0; releasing[n] = 0
+		phase[n] = UP; broken[n] = 0; behind[n] = 0; draining[n] = 0; releasing[n] = 0
 	   }
 	:: d_step { phase[n] == UP && (parked[n] || parked[1 - n] && without(NamedCopy)) ->  /* State.settle */
 		owner = n; unsynced[n] = 1; parked[0] = 0; parked[1] = 0

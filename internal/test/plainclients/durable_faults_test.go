@@ -22,7 +22,8 @@ func (c *cluster) durableFaults() []func() {
 		func() { c.crash(c.rng.IntN(nodes), 0) },
 		func() { c.crash(c.Leader(), takeover) },
 		func() { c.stall(takeover) },
-		c.crashAll,
+		func() { c.crashAll() },
+		func() { c.crashAll(c.rng.IntN(nodes)) },
 		c.isolate,
 		c.blockLeader,
 		c.restartTwo,
@@ -43,7 +44,8 @@ func (c *cluster) crash(node int, away time.Duration) {
 	c.Start(node)
 }
 
-func (c *cluster) crashAll() {
+// crashAll also empties the logs in the journals of some nodes.
+func (c *cluster) crashAll(damaged ...int) {
 	c.logf("all nodes are killed at once")
 	for _, p := range c.Nodes {
 		require.NoError(c.t, p.Signal(syscall.SIGKILL))
@@ -51,6 +53,10 @@ func (c *cluster) crashAll() {
 	for _, p := range c.Nodes {
 		_, err := p.Wait(process.StopTimeout)
 		require.NoError(c.t, err)
+	}
+	for _, node := range damaged {
+		c.logf("the logs in the journal of %s are emptied", name(node))
+		c.EmptyJournalLogs(node)
 	}
 	c.start(allNodes...)
 }

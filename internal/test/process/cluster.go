@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +106,19 @@ func (c *Cluster) AwaitReady(i int) {
 
 // DataDir returns the data directory of a node.
 func (c *Cluster) DataDir(i int) string { return c.with[i].DataDir }
+
+// EmptyJournalLogs damages the journal of a node that is down, so that it opens in an older state. It returns the newest log's name.
+func (c *Cluster) EmptyJournalLogs(i int) string {
+	c.t.Helper()
+	logs, err := filepath.Glob(filepath.Join(c.DataDir(i), "durable-journal", "*.log"))
+	for _, log := range logs {
+		err = errors.Join(err, os.Truncate(log, 0))
+	}
+	if err != nil || len(logs) == 0 {
+		c.t.Fatalf("cannot empty the %d logs of %s: %v", len(logs), nodeID(i), err)
+	}
+	return filepath.Base(slices.Max(logs))
+}
 
 // Listen returns the client address of a node, which need not run.
 func (c *Cluster) Listen(i int) string { return flagIn(c.with[i].Flags, "--listen") }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/storage/journal"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard/consensus"
@@ -234,6 +235,8 @@ func TestAnOwnerWithAnUncleanEndPrefersItsBackup(t *testing.T) {
 	owner := regexp.MustCompile(`\bn(\d)\b`).FindStringSubmatch(leasectl(t, c.Nodes[0], "inspect", "cart:1"))[1][0] - '1'
 	killAtOnce(t, c.Nodes)
 	require.True(t, damage(t, filepath.Join(c.DataDir(int(owner)), consensus.JournalDir), "*.log", "the newer"))
+	// After a power failure, this file may lack the last commits, so nothing shows that the damaged one was confirmed.
+	require.NoError(t, os.Remove(filepath.Join(c.DataDir(int(owner)), consensus.JournalDir, journal.ConfirmedName)))
 	startAtOnce(c)
 	require.Contains(t, c.Nodes[owner].Log(), "prefers the durable values of other nodes")
 	require.Contains(t, replies(t, c.Listen(0), "get cart:1\r\n"), "the newer")
@@ -245,11 +248,11 @@ func TestARecoveryUsesNoJournal(t *testing.T) {
 	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
 	storeValues(t, c.Nodes[0], numbered("cart:", 100))
 	killAtOnce(t, c.Nodes)
-	journal := filepath.Join(c.DataDir(0), consensus.JournalDir)
-	require.DirExists(t, journal)
+	dir := filepath.Join(c.DataDir(0), consensus.JournalDir)
+	require.DirExists(t, dir)
 	said, err := exec.Command(process.Binary(t, "leasectl"), "recover", "--data-dir", c.DataDir(0), "--i-lost-the-majority").CombinedOutput()
 	require.NoError(t, err, "%s", said)
-	require.NoDirExists(t, journal)
+	require.NoDirExists(t, dir)
 }
 
 func TestTheJournalEndsWithTheLastPrefix(t *testing.T) {
@@ -264,4 +267,63 @@ func TestTheJournalEndsWithTheLastPrefix(t *testing.T) {
 	require.NoError(t, c.Nodes[0].Kill())
 	c.Start(0)
 	require.Equal(t, 10, hitsOf(t, c.Nodes[0], carts))
+}
+
+func journalBytes(c *process.Cluster) (bytes int64) {
+	files, _ := os.ReadDir(filepath.Join(c.DataDir(0), consensus.JournalDir)) // a missing directory has no files
+	for _, file := range files {
+		if info, err := file.Info(); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
+func TestTheJournalShrinksWithItsValues(t *testing.T) {
+	c, carts := nodeWithCarts(t, "--memory", "2GiB") // so its logs are large
+	p, large := c.Nodes[0], strings.Repeat("x", 1<<20)
+	for i := range 80 {
+		require.Equal(t, "STORED\r\n", replies(t, p.Listen, fmt.Sprintf("set cart:large%d 0 0 %d\r\n%s\r\n", i, len(large), large)))
+	}
+	leasectl(t, p, "flush", "--prefix", "cart:large")
+	for deadline := time.Now().Add(3 * time.Minute); journalBytes(c) > 32<<20; time.Sleep(10 * time.Millisecond) {
+		require.True(t, time.Now().Before(deadline), "the journal still has %d bytes", journalBytes(c))
+		require.Equal(t, "STORED\r\n", replies(t, p.Listen, "set cart:new 0 0 1\r\nx\r\n"))
+	}
+	require.NoError(t, p.Kill())
+	c.Start(0)
+	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
+	require.Equal(t, "EN\r\nHD\r\n", replies(t, c.Listen(0), "mg cart:large1\r\nmg cart:new\r\n"))
+}
+
+func TestSchedule_D14_ARestartKeepsTheExtensionsOfLargeValues(t *testing.T) {
+	c, _ := nodeWithCarts(t)
+	const size, first, extended = 50_000, 1_000_000, 1_001_000
+	request := fmt.Sprintf("ms cart:large %d T%d\r\n%s\r\n", size, first, strings.Repeat("x", size))
+	require.Equal(t, "HD\r\n", replies(t, c.Listen(0), request))
+	require.Equal(t, "TOUCHED\r\n", replies(t, c.Listen(0), fmt.Sprintf("touch cart:large %d\r\n", extended)))
+	for range 2 {
+		require.NoError(t, c.Nodes[0].Stop())
+		c.Start(0)
+		var left int
+		_, err := fmt.Sscanf(replies(t, c.Listen(0), "mg cart:large t\r\n"), "HD t%d", &left)
+		require.NoError(t, err)
+		require.InDelta(t, extended, left, 500)
+	}
+}
+
+func TestANodeWithTooLittleMemoryForItsJournalSaysSo(t *testing.T) {
+	c, _ := nodeWithCarts(t, "--memory", "128MiB")
+	large := strings.Repeat("x", 1<<20)
+	for i := range 25 {
+		require.Equal(t, "STORED\r\n", replies(t, c.Listen(0), fmt.Sprintf("set cart:large%d 0 0 %d\r\n%s\r\n", i, len(large), large)))
+	}
+	for _, memory := range []string{"128MiB", "32MiB"} {
+		require.NoError(t, c.Nodes[0].Stop())
+		flags := c.Options(0).Flags
+		flags[slices.Index(flags, "--memory")+1] = memory
+		c.Start(0)
+		beforeTheEnd, _, _ := strings.Cut(c.Nodes[0].Log(), "loaded the durable values")
+		require.Equal(t, memory == "32MiB", strings.Contains(beforeTheEnd, "raise --memory"), beforeTheEnd)
+	}
 }

@@ -179,6 +179,15 @@ func TestSchedule_D13_OnlyDurableKeysWaitForTheirDisks(t *testing.T) {
 	waiting := strings.Count(got, protocol.TextDurableAway)
 	require.Positive(t, waiting)
 	require.Equal(t, len(carts), waiting+strings.Count(got, "VALUE "), "none is a miss")
+	down := fmt.Sprintf("(n%d, n%d)", min(one, other)+1, max(one, other)+1)
+	for _, command := range []string{
+		"durable narrow cart: cart:a", "durable remove cart:", "durable add job:", "flush --prefix cart:none", "keys cart:", "keys",
+	} {
+		requireRefusal(t, p, down, strings.Fields(command)...)
+	}
+	for _, command := range []string{"durable add cart:", "flush --prefix row:", "flush", "keys row:"} {
+		leasectl(t, p, strings.Fields(command)...)
+	}
 
 	leasectl(t, p, "forget", fmt.Sprint("n", one+1))
 	c.Start(other)

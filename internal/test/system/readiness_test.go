@@ -1,11 +1,15 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,5 +56,24 @@ func pollReady(p *process.Process, stop <-chan struct{}) error {
 		if err != nil || resp.StatusCode != http.StatusOK {
 			return fmt.Errorf("%s: %s", resp.Status, body)
 		}
+	}
+}
+
+// A test's set-up waits for the port, as it does for memcached.
+func TestTheOnlyNodeIsReadyWhenItsPortAccepts(t *testing.T) {
+	process.NeedsTime(t)
+	t.Parallel()
+	addr := process.ReserveAddr(t)
+	o := process.Options{DataDir: process.DataDir(t), Flags: []string{"--listen", addr, "--cluster", process.ReserveAddr(t)}}
+	for _, end := range []func(*process.Process) error{(*process.Process).Stop, (*process.Process).Kill, (*process.Process).Stop} {
+		p, err := process.Spawn(t, o)
+		require.NoError(t, err)
+		var conn net.Conn
+		require.Eventually(t, func() bool {
+			conn, err = net.Dial("tcp", addr)
+			return err == nil
+		}, patience, time.Millisecond)
+		require.Equal(t, "STORED", strings.TrimSpace(send(t, conn, "set a 0 0 1\r\nx\r\n", 1)[0]))
+		require.NoError(t, errors.Join(conn.Close(), end(p)))
 	}
 }

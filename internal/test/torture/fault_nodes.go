@@ -18,9 +18,19 @@ func killAndRestart(r *run, rng *rand.Rand) bool {
 	return r.restart(syscall.SIGKILL, 0, rng.IntN(nodeCount))
 }
 
+// killAll may also damage the journal of one node, if all its durable values have a second copy.
 func killAll(r *run, rng *rand.Rand) bool {
 	defer r.durable.killsOfAll.Add(1)
-	return r.restart(syscall.SIGKILL, 0, rng.Perm(nodeCount)...)
+	nodes, damages := rng.Perm(nodeCount), rng.IntN(2) == 0
+	r.endDurable()
+	damages = damages && r.hasAllBackups()
+	r.takeDown(syscall.SIGKILL, nodes...)
+	if damages {
+		r.timeline.fault("the logs in the journal of %s are emptied", nodeName(nodes[0]))
+		r.nodes.EmptyJournalLogs(nodes[0])
+	}
+	r.bringBack(0, nodes...)
+	return true
 }
 
 // restartOne makes a node move its shards away, and get others back.
@@ -35,15 +45,23 @@ func restartAll(r *run, rng *rand.Rand) bool {
 
 func (r *run) restart(signal syscall.Signal, down time.Duration, nodes ...int) bool {
 	r.endDurable()
+	r.takeDown(signal, nodes...)
+	r.bringBack(down, nodes...)
+	return true
+}
+
+func (r *run) takeDown(signal syscall.Signal, nodes ...int) {
 	for _, i := range nodes {
 		r.timeline.fault("%s gets %s", nodeName(i), map[syscall.Signal]string{syscall.SIGKILL: "SIGKILL", syscall.SIGTERM: "SIGTERM"}[signal])
 	}
 	r.stopNodes(signal, nodes...)
-	if r.sleep(down) {
+}
+
+func (r *run) bringBack(after time.Duration, nodes ...int) {
+	if r.sleep(after) {
 		r.startNodes(nodes...)
 		r.awaitRecovery()
 	}
-	return true
 }
 
 func pauseOne(r *run, rng *rand.Rand) bool {

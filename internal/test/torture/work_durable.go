@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +67,34 @@ func (r *run) endDurable() {
 	}
 }
 
+// hasAllBackups reports whether keys are durable, and each shard has a backup on a node that replies.
+func (r *run) hasAllBackups() bool {
+	resp, err := adminClient.Get("http://" + r.admin[0] + api.PathDurable)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	var d api.Durable
+	return json.NewDecoder(resp.Body).Decode(&d) == nil && len(d.Prefixes) > 0 && d.WithoutBackup == 0
+}
+
+// largeCart is so large that the journal does not write it for each sliding read.
+type largeCart struct {
+	Steps   uint64
+	Padding string
+}
+
+// raiseCart extends the life of a cart, and then changes it.
+func raiseCart(ctx context.Context, carts *store.Store[int32, largeCart], id int32) (uint64, error) {
+	_, _ = carts.Sliding().Get(ctx, id) // the change shows whether the cart is right
+	cart, err := carts.Change(ctx, id, func(cart *largeCart) error {
+		cart.Steps++
+		cart.Padding = strings.Repeat("x", 2000)
+		return nil
+	})
+	return cart.Steps, err
+}
+
 // count is a durable value that only its keeper raises.
 type count struct{ least, most uint64 }
 
@@ -96,7 +126,7 @@ func keeper(r *run, rng *rand.Rand) func() {
 		}
 		c, followsKill := pick(rng, r.apps...).client, r.durable.killsOfAll.Load() > 0
 		sawCart := cart.step(r, "cart", id, func() (uint64, error) {
-			return store.New[int32, uint64](c, "cart", 0).Change(r.ctx, id, func(n *uint64) error { *n++; return nil })
+			return raiseCart(r.ctx, store.New[int32, largeCart](c, "cart", time.Hour), id)
 		})
 		sawVisits := visits.step(r, "counter", id, func() (uint64, error) {
 			return store.NewCounter[int32](c, "visit", 0).Add(r.ctx, id, 1)

@@ -11,6 +11,9 @@ type Keys struct {
 	// Cursor requests the next page; empty after the last one. It is valid on every node, also after moves and restarts.
 	Cursor   string  `json:"cursor"`
 	Progress float64 `json:"progress"` // of the walk after this page, from 0 to 1
+	// WaitsFor has the nodes that are down, or have a damaged journal, and have the only copies of some durable values. The page
+	// lacks the keys of those values.
+	WaitsFor []string `json:"waits_for,omitempty"`
 }
 
 // Key describes the value of a key. Listing it is no read, and leaves it in its tier.

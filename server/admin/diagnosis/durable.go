@@ -58,6 +58,16 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 	if d == nil || d.DiskError == "" {
 		return nil
 	}
+	if d.JournalDamaged {
+		return findings{{
+			Severity: api.Critical,
+			Problem:  "the journal of " + m.ID + " is damaged",
+			Detail:   fmt.Sprintf("The node takes no durable values, because %s.", d.DiskError),
+			Cure: "Start the nodes that are down; this one then gets its values from them, and goes on by itself. " +
+				"Accept the older state, or delete the journal, only if no other node has an intact copy.",
+			Command: "leasectl durable",
+		}}
+	}
 	effect := "It refuses changes of durable keys, and serves all else."
 	if len(o.Nodes) > 1 {
 		effect = "Other nodes take its shards, if they can. Until then, changes of their durable keys are refused."

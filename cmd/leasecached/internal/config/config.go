@@ -63,12 +63,13 @@ type Config struct {
 	Threads     int    // 0: one for each core, as far as Memory allows
 	IO          string // auto, uring, epoll or goroutines
 
-	Disk          string // directory, or empty
-	DiskSize      int64  // bytes
-	DiskMemory    int64  // bytes; 0: see TierMemory
-	CopiedDurable string
-	WarmRestart   time.Duration // 0: never; see also IsAuto
-	MoveRate      int64         // bytes a second; 0: moves carry no values
+	Disk               string // directory, or empty
+	DiskSize           int64  // bytes
+	DiskMemory         int64  // bytes; 0: see TierMemory
+	CopiedDurable      string
+	AcceptOlderJournal bool
+	WarmRestart        time.Duration // 0: never; see also IsAuto
+	MoveRate           int64         // bytes a second; 0: moves carry no values
 
 	// Set only by `leasecached memcached`; see package standin.
 	Denied     server.Denied

@@ -240,6 +240,10 @@ var groups = []group{
 			"what a start does if the durable values on the disk are a copy: load them, after a move of --data-dir, or drop them; " +
 				"with auto, a single node refuses to start, and a member of a cluster drops them",
 			oneOf(func(c *Config) *string { return &c.CopiedDurable }, "auto", "load", "drop")},
+		{"accept-older-journal", "", "false", bare,
+			"load the durable values even if their journal has lost changes that it had confirmed, so that deleted values return; " +
+				"use it for one start, when the log of this node names it",
+			boolean(func(c *Config) *bool { return &c.AcceptOlderJournal })},
 		{"move-rate", "SIZE", "256MiB", quoted,
 			"maximum bytes per second at which this node sends the values of moving shards, at least 1MiB; with 0, shards move without their values",
 			bytesOrZero(func(c *Config) *int64 { return &c.MoveRate }, 1<<20, maxMemory)},

@@ -163,13 +163,11 @@ func (c *Command) Run(ctx context.Context) (err error) {
 	c.Config.WarnReadableSecrets(c.log)
 	c.served = make(chan error, 1)
 	go func() { c.served <- c.service.Serve() }()
-	c.log.Info("serving", "listen", c.listening(), "admin", c.service.AdminAddr(), "peers", c.member.peerAddr(), "unix", c.Config.UnixSocket,
-		"node", c.keeper.Node(), "cluster", c.keeper.Cluster(), "shards", c.keeper.Shards(), "version", build.Version())
-	close(c.ready)
-	c.notifySystemd("READY=1\nSTATUS=serving")
-
-	for {
+	for listening := c.service.Listening(); ; {
 		select {
+		case <-listening:
+			listening = nil
+			c.announce()
 		case <-ctx.Done():
 			return nil
 		case <-c.service.ShutdownAsked():
@@ -185,6 +183,14 @@ func (c *Command) Run(ctx context.Context) (err error) {
 			c.reloadFiles()
 		}
 	}
+}
+
+// announce tells the log, the callers of Ready and systemd that clients can connect.
+func (c *Command) announce() {
+	c.log.Info("serving", "listen", c.listening(), "admin", c.service.AdminAddr(), "peers", c.member.peerAddr(), "unix", c.Config.UnixSocket,
+		"node", c.keeper.Node(), "cluster", c.keeper.Cluster(), "shards", c.keeper.Shards(), "version", build.Version())
+	close(c.ready)
+	c.notifySystemd("READY=1\nSTATUS=serving")
 }
 
 // reloadFiles says what it has done, because an operator may expect a reload to apply the configuration file.

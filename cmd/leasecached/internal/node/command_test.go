@@ -54,7 +54,15 @@ func (n *fakeNode) Addr() string      { return n.lis.Addr().String() }
 func (n *fakeNode) AdminAddr() string { return n.Addr() }
 func (n *fakeNode) Addrs() []net.Addr { return []net.Addr{n.lis.Addr()} }
 
+func (n *fakeNode) Listening() <-chan struct{} { return closedChannel() }
+
 func (n *fakeNode) ShutdownAsked() <-chan struct{} { return nil }
+
+func closedChannel() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}
 
 // harness is one command with a fake server.
 type harness struct {

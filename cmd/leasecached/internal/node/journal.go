@@ -3,11 +3,9 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/storage/journal"
@@ -17,78 +15,43 @@ import (
 )
 
 // headName is a file without which the journal does not count. It has the journal's id, and shows whether the directory is a
-// copy. Each process writes it anew, so that a restore has to replace it.
+// copy. Each process writes it anew, so that a restore has to replace it. After a clean stop, it also has the frames of
+// durable.Store.SaveEnds, which 0.16.0 ignores.
 var headName = filepath.Join(consensus.JournalDir, "HEAD")
 
 func (m *member) durableStore() *durable.Store { return m.srv.Host().Backups().Store() }
 
+func (m *member) journalDir() string { return filepath.Join(m.dir, consensus.JournalDir) }
+
 func (m *member) journalConfig() *journal.Config {
-	return &journal.Config{
-		Dir: filepath.Join(m.dir, consensus.JournalDir), NodeMemory: m.memory, Log: m.log, Trouble: m.durableStore().NoteDisk,
-	}
-}
-
-// loadJournal fails a start that would lose intact values, or serve older ones.
-func (m *member) loadJournal() error {
-	file, err := m.openFile(headName)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = errors.Join(m.readJournal(file.head), file.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("cannot read the durable values in %s: %w: repair that, or delete this directory to start without them",
-			filepath.Join(m.dir, consensus.JournalDir), err)
-	}
-	return nil
-}
-
-func (m *member) readJournal(head warmHead) error {
-	if err := m.CheckMark(head.Mark); err != nil {
-		return err
-	}
-	began, store, config := time.Now(), m.durableStore(), m.journalConfig()
-	if err := store.ReadJournal(config.Read); err != nil {
-		return err
-	}
-	if len(store.Declared().Prefixes) == 0 {
-		return m.removeJournal()
-	}
-	isClean, err := config.EndsCleanly()
-	if err != nil {
-		return err
-	}
-	if !isClean {
-		m.log.Warn("the journal ends in a torn or damaged write; this node prefers the durable values of other nodes")
-		head.Journal.Unclean = true
-	}
-	m.Claim(head.Journal)
-	m.useJournal(false)
-	m.log.Info("loaded the durable values", "memory_bytes", store.Usage().Used, "took", time.Since(began).Round(time.Millisecond))
-	return nil
+	store := m.durableStore()
+	return &journal.Config{Dir: m.journalDir(), NodeMemory: m.memory, Log: m.log, Trouble: store.NoteDisk, Synced: store.NoteSync}
 }
 
 // useJournal opens or creates the journal in the background, unless it is in use.
 func (m *member) useJournal(isNew bool) {
-	config := m.journalConfig()
-	m.durableStore().UseJournal(durable.Files{
+	config, store := m.journalConfig(), m.durableStore()
+	if err := m.journalDamage(); err != nil {
+		store.NoteDisk(err) // before the first attempt to open it, so that this node never becomes a backup
+	}
+	store.UseJournal(durable.Files{
 		Memory: config.Memory(),
 		Open: func() (durable.Disk, error) {
+			if err := m.journalDamage(); err != nil {
+				return nil, err
+			}
 			if isNew {
 				return m.createJournal(config)
 			}
 			own, _ := m.Journal()
-			if err := m.writeHead(own); err != nil { // first, because opening hides an unclean end
+			if err := m.writeHead(own, nil); err != nil { // first, because opening hides an unclean end, and outdates the saved ends
 				return nil, err
 			}
 			return config.Open(false)
 		},
 		Remove: func() {
 			isNew = true
-			if err := m.removeJournal(); err != nil {
-				m.log.Warn("cannot delete the journal of the durable values, which is no longer needed", "error", err)
-			}
+			m.dropJournal()
 		},
 	})
 }
@@ -105,38 +68,60 @@ func (m *member) createJournal(config *journal.Config) (durable.Disk, error) {
 		return nil, err
 	}
 	own, _ := m.Journal()
-	if err := m.writeHead(own); err != nil {
+	if err := m.writeHead(own, nil); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
 }
 
-func (m *member) writeHead(j consensus.Journal) error {
+// writeHead replaces the head. more writes the frames that follow the first one, and may be nil.
+func (m *member) writeHead(j consensus.Journal, more func(write func([]byte) error) error) error {
 	_, mark := m.Journal()
 	head := warmHead{Mark: mark, Journal: j}
-	return warmfile.Write(filepath.Join(m.dir, consensus.JournalDir), filepath.Base(headName), head.writeTo)
+	return warmfile.Write(m.journalDir(), filepath.Base(headName), func(write func([]byte) error) error {
+		if err := head.writeTo(write); err != nil || more == nil {
+			return err
+		}
+		return more(write)
+	})
 }
 
-// removeJournal begins with the head, so that a crash leaves no part of a journal that counts.
+// removeJournal begins with the two files by which a journal counts. So a crash leaves neither a part of it that is loaded, nor
+// one that looks as if its head was lost.
 func (m *member) removeJournal() error {
-	dir := filepath.Join(m.dir, consensus.JournalDir)
-	err := os.Remove(filepath.Join(m.dir, headName))
-	if err == nil {
-		err = atomicfile.SyncDir(dir)
+	for _, name := range []string{journal.ConfirmedName, filepath.Base(headName)} {
+		err := os.Remove(filepath.Join(m.journalDir(), name))
+		if err == nil {
+			err = atomicfile.SyncDir(m.journalDir())
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	return os.RemoveAll(m.journalDir())
+}
+
+// dropJournal removes a journal whose values no shard needs any more.
+func (m *member) dropJournal() {
+	if err := m.removeJournal(); err != nil {
+		m.log.Warn("cannot delete the journal of the durable values, which is no longer needed", "error", err)
 	}
-	return os.RemoveAll(dir)
 }
 
 var errLeaves = errors.New("this node leaves the cluster, so the durable values that no other node has are lost")
 
 // closeJournal follows the stop of the server. If it fails, the next start is like one after a crash.
 func (m *member) closeJournal(ctx context.Context, store *durable.Store) {
+	if !store.AwaitJournal(ctx) || len(store.Declared().Prefixes) == 0 {
+		return
+	}
 	own, _ := m.Journal()
-	if store.AwaitJournal(ctx) && own.Unclean && !m.IsResuming() && len(store.Declared().Prefixes) > 0 {
-		own.Unclean = false
-		_ = m.writeHead(own) // otherwise the next process prefers other nodes too
+	becomesClean := own.Unclean && !m.IsResuming()
+	if !becomesClean && !store.EndsLag() {
+		return
+	}
+	own.Unclean = own.Unclean && !becomesClean
+	if err := m.writeHead(own, store.SaveEnds); err != nil {
+		m.log.Warn("cannot complete the journal of the durable values; the next start is like one after a crash", "error", err)
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
-	"github.com/leasecache/leasecache/shard/consensus"
 )
 
 // checkDurableFiles fails a start that would throw intact durable values away. It comes before anything is loaded or deleted.
 // ifCopied is the setting --copied-durable-values.
 func (m *member) checkDurableFiles(ifCopied string) error {
-	if err := m.checkDurableFile(warmfile.DurableName, ifCopied); err != nil {
+	if err := m.checkDurableFile(warmfile.DurableName, ifCopied, (*savedFile).Remove); err != nil {
 		return err
 	}
-	return m.checkDurableFile(headName, ifCopied)
+	return m.checkDurableFile(headName, ifCopied, func(*savedFile) error { return m.removeJournal() })
 }
 
-func (m *member) checkDurableFile(name, ifCopied string) error {
+// checkDurableFile calls drop for a copy that is not to be loaded.
+func (m *member) checkDurableFile(name, ifCopied string, drop func(*savedFile) error) error {
 	path := filepath.Join(m.dir, name)
 	file, err := m.openFile(name)
 	denied, isOfSystem := errors.AsType[*fs.PathError](err)
@@ -42,7 +42,7 @@ func (m *member) checkDurableFile(name, ifCopied string) error {
 	if !file.IsCopy {
 		return nil
 	}
-	if err := m.decideOnCopy(file, ifCopied); err != nil {
+	if err := m.decideOnCopy(file, ifCopied, drop); err != nil {
 		return fmt.Errorf("%s is a copy: %w", path, err)
 	}
 	return nil
@@ -52,7 +52,7 @@ func (m *member) checkDurableFile(name, ifCopied string) error {
 // log is a copy too:
 //
 //	1 A node stops, and its directory is copied. 2 It starts, and a session is deleted. 3 The copy is restored, and has the session.
-func (m *member) decideOnCopy(file *savedFile, setting string) error {
+func (m *member) decideOnCopy(file *savedFile, setting string, drop func(*savedFile) error) error {
 	switch setting {
 	case "load":
 		if err := m.CheckMark(file.head.Mark); err != nil {
@@ -63,7 +63,7 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 		return nil
 	case "drop":
 		m.log.Warn("dropping a copy of the durable values, as --copied-durable-values asks", "saved_at", file.head.At)
-		return file.Remove()
+		return drop(file)
 	}
 	alone, err := m.WasAlone()
 	if err != nil {
@@ -77,7 +77,7 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 		return config.UsageError{Err: err}
 	}
 	m.log.Error("cannot use the durable values on the disk; those without a backup are lost", "error", errCopy)
-	return file.Remove()
+	return drop(file)
 }
 
 // loadDurableValues reads the journal, or makes one from the file of 0.15.0. That file is the newer of the two, because this
@@ -114,7 +114,7 @@ func (m *member) convert(file *savedFile) error {
 		err = errors.Join(os.Remove(filepath.Join(m.dir, warmfile.DurableName)), atomicfile.SyncDir(m.dir))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot move the saved durable values into %s: %w", filepath.Join(m.dir, consensus.JournalDir), err)
+		return fmt.Errorf("cannot move the saved durable values into %s: %w", m.journalDir(), err)
 	}
 	m.log.Info("loaded the durable values", "shards", shards)
 	return nil

@@ -20,7 +20,8 @@ import (
 
 // service is the part of the server that Command uses.
 type service interface {
-	Serve() error // returns when Stop has been called, or when it fails
+	Serve() error               // returns when Stop has been called, or when it fails
+	Listening() <-chan struct{} // closed when clients can connect
 	Stop(context.Context) error
 	Reload() error // reloads the authentication file
 	Addr() string
@@ -76,6 +77,7 @@ func listen(c *Command) (service, error) {
 		Disk:          tier,
 		Keeper:        c.keeper,
 		Peers:         m.peers(),
+		IsOnlyNode:    m != nil && m.IsOnlyNode(),
 		Logger:        log,
 	})
 	if err != nil {
@@ -160,7 +162,7 @@ func processors(c *config.Config) int {
 
 // Serve returns when one of the servers fails, or when all have stopped.
 func (p ports) Serve() error {
-	all := []func() error{p.clients.Serve}
+	all := []func() error{func() error { return suggestFlag(p.clients.Serve(), "listen") }}
 	if p.admin != nil {
 		all = append(all, p.admin.Serve)
 	}
@@ -193,5 +195,7 @@ func (p ports) AdminAddr() string {
 	}
 	return p.admin.Addr().String()
 }
+
+func (p ports) Listening() <-chan struct{} { return p.clients.Listening() }
 
 func (p ports) ShutdownAsked() <-chan struct{} { return p.clients.ShutdownAsked() }

@@ -135,4 +135,6 @@ func (endlessNode) Addr() string               { return "nowhere" }
 func (endlessNode) AdminAddr() string          { return "nowhere" }
 func (endlessNode) Addrs() []net.Addr          { return nil }
 
+func (endlessNode) Listening() <-chan struct{} { return closedChannel() }
+
 func (endlessNode) ShutdownAsked() <-chan struct{} { return nil }

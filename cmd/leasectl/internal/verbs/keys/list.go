@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ func Keys(o *cli.Options) *cobra.Command {
 
 The keys are not sorted, and listing them does not count as a read. A list that ends early prints a --cursor, with which
 you can continue it on any node.
+While durable values wait for nodes that are down, the list lacks their keys. The command then says so, and exits with 1.
 With -o json, each page is one line.` + spellingHelp,
 	}
 	var format cli.KeyFlags
@@ -48,6 +50,7 @@ With -o json, each page is one line.` + spellingHelp,
 func listKeys(c *cobra.Command, o *cli.Options, q url.Values, limit int) error {
 	t := render.NewStreamTable("AGE#", "TTL#", "SIZE#", "TIER", "NODE", "KEY")
 	q.Set("limit", strconv.Itoa(api.MaxLimit))
+	var awaited []string
 	for shown, pages := 0, 0; ; pages++ {
 		if limit > 0 {
 			q.Set("limit", strconv.Itoa(min(limit-shown, api.MaxLimit)))
@@ -63,17 +66,30 @@ func listKeys(c *cobra.Command, o *cli.Options, q url.Values, limit int) error {
 			return err
 		}
 		q.Set("cursor", page.Cursor)
-		switch shown += len(page.Keys); {
-		case page.Cursor == "" && shown == 0:
+		shown += len(page.Keys)
+		if len(page.WaitsFor) > 0 {
+			awaited = page.WaitsFor
+		}
+		switch {
+		case page.Cursor == "" && shown == 0 && awaited == nil:
 			c.PrintErrln("no matching key has a value")
 			return nil
 		case page.Cursor == "":
-			return nil
+			return incompleteError(awaited)
 		case limit > 0 && shown >= limit:
 			c.PrintErrf("stopped after %d keys, at %.1f%% of the cache; continue with --cursor %s, or list all with --limit 0\n", shown, 100*page.Progress, render.Quote(page.Cursor))
-			return nil
+			return incompleteError(awaited)
 		}
 	}
+}
+
+// incompleteError returns nil if no durable value waits for a node.
+func incompleteError(awaited []string) error {
+	if len(awaited) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the list is incomplete: it lacks the durable keys that wait for nodes that are down or have a damaged journal (%s)",
+		strings.Join(awaited, ", "))
 }
 
 func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys) error {

@@ -1,0 +1,86 @@
+package journal
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+)
+
+func (d *faultyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	if d.nearlyFull.Load() {
+		return vfs.DiskUsage{AvailBytes: 1000}, nil
+	}
+	return vfs.DiskUsage{AvailBytes: 1 << 40}, nil
+}
+
+// withDeletedRows returns a journal in which 10 of 300 rows of 100 kB are left.
+func withDeletedRows(t *testing.T, nodeMemory int64) (*faultyDisk, *DB, map[string]string) {
+	d := &faultyDisk{MemFS: vfs.NewCrashableMem()}
+	c := d.config()
+	c.NodeMemory = nodeMemory
+	db, err := c.Open(true)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, db.Close()) })
+	kept, value := make(map[string]string), strings.Repeat("x", 100_000)
+	for i := range 300 {
+		commit(t, db, fmt.Sprint(i), value)
+	}
+	for i := range 300 {
+		if i%30 == 0 {
+			kept[fmt.Sprint(i)] = value
+		} else {
+			db.Delete(fmt.Append(nil, i))
+		}
+	}
+	require.NoError(t, db.Commit())
+	return d, db, kept
+}
+
+func awaitSize(t *testing.T, db *DB, limit int64) {
+	require.Eventually(t, func() bool {
+		db.Shrink(1_000_000, limit)
+		size, err := db.config.size()
+		return err == nil && size <= limit
+	}, time.Minute, 10*time.Millisecond)
+}
+
+// A small node has the deleted rows in its tables, and a large one in its logs.
+func TestShrinkGivesTheSpaceOfDeletedRowsBack(t *testing.T) {
+	for _, nodeMemory := range []int64{64 << 20, 1 << 30} {
+		d, db, kept := withDeletedRows(t, nodeMemory)
+		awaitSize(t, db, 2_000_000)
+		for i := range 50 { // Pebble tries to reuse the logs that are gone
+			kept["new"] = fmt.Sprint(i, strings.Repeat("y", 100_000))
+			commit(t, db, "new", kept["new"])
+		}
+		rows, err := d.afterPowerFailure().checkedRows()
+		require.NoError(t, err)
+		require.Equal(t, kept, rows)
+	}
+}
+
+func TestShrinkDoesNotFillTheDisk(t *testing.T) {
+	d, db, _ := withDeletedRows(t, 0)
+	d.nearlyFull.Store(true)
+	log := *db.files.newestLog.Load()
+	isDone, err := db.shrink(t.Context(), 1_000_000, 2_000_000)
+	require.NoError(t, err)
+	require.False(t, isDone)
+	require.Equal(t, log, *db.files.newestLog.Load())
+
+	d.nearlyFull.Store(false)
+	awaitSize(t, db, 2_000_000)
+}
+
+func TestAJournalWithinItsLimitIsNotRewritten(t *testing.T) {
+	_, db, _ := withDeletedRows(t, 0)
+	log := *db.files.newestLog.Load()
+	isDone, err := db.shrink(t.Context(), 1_000_000, 1<<30)
+	require.NoError(t, err)
+	require.True(t, isDone)
+	require.Equal(t, log, *db.files.newestLog.Load())
+}
