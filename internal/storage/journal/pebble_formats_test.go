@@ -26,14 +26,16 @@ func TestPebbleNamesItsFilesAsExpected(t *testing.T) {
 
 func TestPebbleWritesTheChunksOfALogAsExpected(t *testing.T) {
 	d, db := create(t)
-	commit(t, db, "a", "small")
+	for range 2 { // the log learns of a sync only during the next commit
+		commit(t, db, "a", "small")
+	}
 	commit(t, db, "b", strings.Repeat("x", 2*blockSize))
 	name := slices.Max(d.names(t, isLogName))
 	log := d.content(t, name)
 
-	second := chunkHead + int(binary.LittleEndian.Uint16(log[atLength:]))
+	third := 2 * (chunkHead + int(binary.LittleEndian.Uint16(log[atLength:])))
 	var kinds []byte
-	for _, offset := range []int{0, second, blockSize, 2 * blockSize} {
+	for _, offset := range []int{0, third, blockSize, 2 * blockSize} {
 		head := log[offset:]
 		kinds = append(kinds, head[atKind])
 		require.Equal(t, binary.LittleEndian.Uint32(log[atNumber:]), binary.LittleEndian.Uint32(head[atNumber:]))
@@ -41,11 +43,11 @@ func TestPebbleWritesTheChunksOfALogAsExpected(t *testing.T) {
 	}
 	require.Equal(t, []byte{firstKind, firstKind + 1, firstKind + 2, lastKind}, kinds, "whole, first, middle and last")
 	require.Contains(t, name, fmt.Sprint(binary.LittleEndian.Uint32(log[atNumber:]), ".log"))
-	require.EqualValues(t, second, binary.LittleEndian.Uint64(log[second+atSynced:]))
+	require.Contains(t, []int{third / 2, third}, int(binary.LittleEndian.Uint64(log[third+atSynced:])))
 
 	logs, err := d.config().readLogs()
 	require.NoError(t, err)
-	want := logFile{path: "journal/" + name, notes: [][]byte{{7: 1}, {7: 2}}, endsCleanly: true}
+	want := logFile{path: "journal/" + name, notes: [][]byte{{7: 1}, {7: 2}, {7: 3}}, endsCleanly: true}
 	require.Equal(t, want, logs[len(logs)-1])
 }
 

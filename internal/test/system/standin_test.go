@@ -65,7 +65,7 @@ func TestMemcachedFlags(t *testing.T) {
 		for i, at := range readPorts(t, ports, p, 2) {
 			c := dial(t, at)
 			require.Equal(t, []string{[]string{"NOT_FOUND", "DELETED"}[i], "STORED"}, send(t, c, "delete k\r\nset k 0 0 1\r\nv\r\n", 2))
-			require.Regexp(t, `^VERSION 1\.6\.45 `, send(t, c, "version\r\n", 1)[0])
+			require.Regexp(t, `^VERSION 1\.6\.47 `, send(t, c, "version\r\n", 1)[0])
 		}
 		requireLogs(t, p, `options="-n 48"`)
 		requireLogs(t, p, "admin=none")
