@@ -87,15 +87,15 @@ func (s *Server) durable(r *http.Request) (any, error) {
 	}
 	parts, missing := s.askDurable(r.Context(), nil)
 	out := api.Durable{Prefixes: []api.DurablePrefix{}, Shards: int64(len(v.Shards)), Missing: missing}
-	replied := make(map[string]bool)
+	hasValues := make(map[string]bool)
 	for _, part := range parts {
-		out.Nodes, replied[part.Node] = append(out.Nodes, part.DurableNode), true
+		out.Nodes, hasValues[part.Node] = append(out.Nodes, part.DurableNode), !part.JournalDamaged
 	}
 	for _, prefix := range v.Durable.Prefixes {
 		out.Prefixes = append(out.Prefixes, sumPrefix(parts, prefix))
 	}
 	for _, sh := range v.Shards {
-		if len(out.Prefixes) > 0 && len(sh.WaitsFor) == 0 && !(replied[sh.Owner] && replied[sh.Backup]) {
+		if len(out.Prefixes) > 0 && len(sh.WaitsFor) == 0 && !(hasValues[sh.Owner] && hasValues[sh.Backup]) {
 			out.WithoutBackup++
 		}
 	}

@@ -32,7 +32,7 @@ func (s *Server) awaitedNodes(prefix string) (nodes []string) {
 // waitingText says why a command cannot reach all durable values, and what to do.
 func waitingText(nodes []string) string {
 	return fmt.Sprintf("some durable values wait for nodes that are down or have a damaged journal (%s): "+
-		"bring these nodes back, or give their values up with `leasectl forget`, and repeat the command", strings.Join(nodes, ", "))
+		"follow the advice of `leasectl doctor`, and repeat the command", strings.Join(nodes, ", "))
 }
 
 // refuseIfWaiting returns a refusal while a shard is parked.

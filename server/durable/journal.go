@@ -38,8 +38,8 @@ const (
 
 var errHangs = errors.New("a sync has not returned for two seconds")
 
-// ErrWithheld is wrapped by the error of Files.Open while the node keeps a damaged journal for which some shards wait.
-var ErrWithheld = errors.New("some durable keys wait for its damaged journal")
+// ErrWithheld is wrapped by the error of DiskError while the node keeps a damaged journal that some shards may need.
+var ErrWithheld = errors.New("the journal is damaged")
 
 // journal is the part of a Store that writes.
 type journal struct {

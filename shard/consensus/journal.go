@@ -93,7 +93,8 @@ const diskRest = 30 * time.Second
 
 // watchJournal notes a failing journal for weight, and logs its beginning and its end. It returns whether it fails.
 func (n *Node) watchJournal(failed bool) (fails bool) {
-	if n.backups == nil {
+	// A damaged journal that is discarded before the first session is no reason to rest.
+	if n.backups == nil || n.discardJournal != nil && !n.hadSession.Load() {
 		return false
 	}
 	err := n.backups.DiskError()

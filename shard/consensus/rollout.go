@@ -104,7 +104,7 @@ func (n *Node) awaitsBackups() error {
 	case due > 0:
 		return fmt.Errorf("the cluster cannot lose another node yet: %d shards wait for their backups", due)
 	case durable && !candidate:
-		return errors.New("the cluster cannot lose another node yet: the former session of this one has not ended")
+		return errors.New("the cluster cannot lose another node yet: the former session of this one has not ended, or its journal is damaged")
 	}
 	n.rollout.backedUp.Store(true)
 	return nil

@@ -23,7 +23,7 @@ type Candidate struct {
 	seed    uint64
 }
 
-// Candidates leaves out a node that stops or is removed, and one whose former session has not ended yet.
+// Candidates leaves out a node that stops, is removed or withholds its journal, and one whose former session has not ended yet.
 func (st *State) Candidates(owner shard.Session) (all []Candidate) {
 	sessions := make(map[string]int)
 	for _, s := range st.Sessions {
@@ -31,7 +31,8 @@ func (st *State) Candidates(owner shard.Session) (all []Candidate) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(st.Members)) {
 		m := st.Members[node]
-		if sessions[node] == 1 && m.Session != owner && !m.Removed && !st.Sessions[m.Session].Draining {
+		s := st.Sessions[m.Session]
+		if sessions[node] == 1 && m.Session != owner && !m.Removed && !s.Draining && !s.withholdsJournal() {
 			all = append(all, Candidate{
 				Session: m.Session, Node: node, drained: m.Draining, weight: float64(max(m.Weight, 1)), seed: shard.Hash([]byte(node)),
 			})

@@ -147,6 +147,10 @@ func TestSchedule_D15_KeysWaitForTheOtherCopy(t *testing.T) {
 	log := c.EmptyJournalLogs(1)
 	c.Spawn(0)
 	c.Spawn(1)
+	require.Eventually(t, func() bool {
+		said, _ := exec.Command(process.Binary(t, "leasectl"), "status", "--server", c.Admin(1)).CombinedOutput()
+		return strings.Contains(string(said), "no session") && strings.Contains(string(said), log)
+	}, patience, 100*time.Millisecond, "it names the cause while it has no session")
 	awaitWaitingKeys(t, c, 1, ended, alive)
 	for _, text := range []string{log, "--accept-older-journal"} {
 		require.Contains(t, c.Nodes[1].Log(), text)
@@ -168,6 +172,7 @@ func TestSchedule_D15_KeysWaitForTheOperatorIfAllCopiesAreOlder(t *testing.T) {
 		c.Spawn(i)
 	}
 	awaitWaitingKeys(t, c, 0, ended, alive)
+	leasectl(t, &process.Process{Admin: c.Admin(0)}, "durable", "add", "cart:") // a script that repeats it waits for no backup
 
 	for i := range 2 { // each shard has a copy on one of any two nodes
 		require.NoError(t, c.Nodes[i].Stop())

@@ -53,6 +53,10 @@ func lacksDurableRoom(m *api.Member) bool {
 	return d != nil && d.UsedBytes >= d.RoomBytes
 }
 
+func hasDamagedJournal(m *api.Member) bool {
+	return m.Report != nil && m.Report.Status.Durable != nil && m.Report.Status.Durable.JournalDamaged
+}
+
 func durableDisk(o *api.Overview, m *api.Member) findings {
 	d := m.Report.Status.Durable
 	if d == nil || d.DiskError == "" {
@@ -62,9 +66,10 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 		return findings{{
 			Severity: api.Critical,
 			Problem:  "the journal of " + m.ID + " is damaged",
-			Detail:   fmt.Sprintf("The node takes no durable values, because %s.", d.DiskError),
-			Cure: "Start the nodes that are down; this one then gets its values from them, and goes on by itself. " +
-				"Accept the older state, or delete the journal, only if no other node has an intact copy.",
+			Detail: fmt.Sprintf("The node uses none of its durable values, and takes no new ones. "+
+				"It has no session until other nodes own its shards. The cause: %s.", d.DiskError),
+			Cure: "Start any node that is down. If the other nodes have intact copies, this one goes on by itself within a minute. " +
+				"Only if durable keys still wait then, restart it with --accept-older-journal, or delete its journal.",
 			Command: "leasectl durable",
 		}}
 	}
@@ -98,12 +103,16 @@ func durableWait(o *api.Overview) findings {
 	if shards == 0 {
 		return nil
 	}
+	cure := "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up."
+	if slices.ContainsFunc(reporting(o), hasDamagedJournal) {
+		cure = "Start those of them that are down on their data directories. The others run, but have a damaged journal: see their findings."
+	}
 	return findings{{
 		Severity: api.Critical,
 		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(nodes, ", ")),
 		Detail: "Their values are only on the disks of these nodes, so their requests fail. " +
 			"The other keys of these shards are served.",
-		Cure:    "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up.",
+		Cure:    cure,
 		Command: "leasectl durable",
 	}}
 }

@@ -31,9 +31,6 @@ func (m *member) journalConfig() *journal.Config {
 // useJournal opens or creates the journal in the background, unless it is in use.
 func (m *member) useJournal(isNew bool) {
 	config, store := m.journalConfig(), m.durableStore()
-	if err := m.journalDamage(); err != nil {
-		store.NoteDisk(err) // before the first attempt to open it, so that this node never becomes a backup
-	}
 	store.UseJournal(durable.Files{
 		Memory: config.Memory(),
 		Open: func() (durable.Disk, error) {

@@ -35,10 +35,12 @@ func (m *member) loadJournal() error {
 	m.log.Error("the journal is damaged, so this node uses none of its durable values; it gets them back from other nodes, "+
 		"and the keys that no other running node has must wait", "error", damage)
 	m.damage.Store(new(fmt.Errorf("%w: %w", durable.ErrWithheld, damage)))
+	m.durableStore().NoteDisk(m.journalDamage())
 	m.Withhold(file.head.Journal, func() {
 		m.log.Info("no durable key waits for the damaged journal, so this node begins a new one")
 		m.dropJournal()
 		m.damage.Store(nil)
+		m.durableStore().NoteDisk(nil)
 	})
 	return nil
 }
@@ -64,8 +66,8 @@ func (m *member) openHead() (*savedFile, error) {
 // unusableJournal adds to an error what an operator can do about it.
 func (m *member) unusableJournal(err error) error {
 	if errors.Is(err, journal.ErrBehind) {
-		return config.UsageError{Err: fmt.Errorf("%w: to accept its older state, in which deleted values return, start once with "+
-			"--accept-older-journal; to start without its values, delete %s", err, m.journalDir())}
+		return config.UsageError{Err: fmt.Errorf("%w: if no other node has an intact copy, either start once with "+
+			"--accept-older-journal, which accepts the older state and brings deleted values back, or delete %s to start without its values", err, m.journalDir())}
 	}
 	return fmt.Errorf("cannot read the durable values in %s: %w: repair that, or delete this directory to start without them",
 		m.journalDir(), err)
