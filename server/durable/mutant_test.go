@@ -7,8 +7,8 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(offset uint64, d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declaration, epoch shard.Epoch,
-	n uint64, i, old int, b []byte, rec record, end, from, to int64, w *journalWriter, it *lease.Item, before lease.Item,
+func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declaration, epoch shard.Epoch,
+	n, offset, period uint64, i, old int, b []byte, rec record, end, from, to int64, w *journalWriter, it *lease.Item, before lease.Item,
 ) {
 	mutant.New("D1: values stay under another id").In((*Shard).relabel).Always(s.id == n)
 	mutant.New("D1: a lagging state drops newer values").In((*Store).Assume).Never(s.id > r.Index)
@@ -36,7 +36,7 @@ func _(offset uint64, d *Store, s *Shard, f *feed, p *part, r shard.Role, next *
 	mutant.New("D12: the journal keeps the values of a former id").In((*journalWriter).add).Never(s.rewrites && s.hasRows)
 	mutant.New("D12: the journal keeps a deleted value").In((*journalWriter).addKey).Skip(w.disk.Delete)
 	mutant.New("D14: a shorter life is not written").In(isSmallExtension).Never(to < from)
-	mutant.New("D14: small extensions add up").In(isSmallExtension).Replace(uint64(from)+offset, uint64(to)+offset)
+	mutant.New("D14: small extensions add up").In(isSmallExtension).Always((uint64(from)+offset)/period == (uint64(to)+offset)/period)
 	mutant.New("D14: the end of a lock lags").In((*Shard).changeHead).Always(rec.isLarge())
 	mutant.New("D14: a new version is not written").In((*Shard).changeHead).Always(it.Version == before.Version)
 }
