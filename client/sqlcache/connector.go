@@ -1,13 +1,13 @@
 package sqlcache
 
 import (
-	"cmp"
 	"context"
 	"database/sql/driver"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/sqldriver"
 )
 
 // Options are for Open, Register and Connector, with their defaults in brackets. Postgres and pgxcache.New need none.
@@ -37,12 +37,7 @@ type Options struct {
 // The role must be allowed to call set_config, current_setting, pg_postmaster_start_time, pg_control_system, pg_is_in_recovery,
 // pg_get_keywords and pg_logical_emit_message, as it is by default. A missing one costs hits, and the log names it.
 func Connector(c *client.Client, inner driver.Connector, o Options) driver.Connector {
-	return connector.New(c, inner, o.withDefaults())
-}
-
-func (o Options) withDefaults() connector.Options {
-	o.WriteWait, o.TTL = cmp.Or(o.WriteWait, 250*time.Millisecond), cmp.Or(o.TTL, 10*time.Minute)
-	return connector.Options(o)
+	return sqldriver.New(c, inner, connector.Options(o))
 }
 
 // Fresh returns a context whose queries through a Connector always ask the database. Use it after a NOTIFY, or a write that has bypassed the

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/sqldriver"
 )
 
 // Open is sql.Open for a database whose queries are cached, as Connector describes. driverName is "pgx", or "postgres" for lib/pq, and the program
@@ -18,7 +19,7 @@ import (
 //
 // It does not connect. Another driver, a nil client or a negative option is an error that wraps client.ErrInvalid.
 func Open(c *client.Client, driverName, dsn string, o Options) (*sql.DB, error) {
-	d, err := connector.NewDriver(c, driverName, o.withDefaults())
+	d, err := sqldriver.NewDriver(c, driverName, connector.Options(o))
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +39,7 @@ var registering sync.Mutex
 // A framework that chooses its dialect by the name must be told that this one means PostgreSQL. Register has the errors of Open, and also fails if
 // the name is taken. A tracer may take the name too, because sql.DB.Driver of such a pool returns the caching driver.
 func Register(name string, c *client.Client, driverName string, o Options) error {
-	d, err := connector.NewDriver(c, driverName, o.withDefaults())
+	d, err := sqldriver.NewDriver(c, driverName, connector.Options(o))
 	if err != nil {
 		return err
 	}

@@ -4,82 +4,133 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"io"
+	"reflect"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
-
-	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
 
 // pgx adds methods to its interface Rows in minor releases. The types here embed it, so that they compile with all of those.
 
-// source implements track.Source.
-type source struct{ rows pgx.Rows }
+// feed has the values of a result, as the server has sent them.
+type feed interface {
+	next() (row [][]byte, ok bool)
+	// close is called once, with the error of a scan or nil. It returns the error of the rows.
+	close(scanErr error) error
 
-func (s source) Read() (row [][]byte, size int, _ error) {
-	const overhead = 32 // of a value
-	if !s.rows.Next() {
-		return nil, 0, io.EOF // Close returns an error
-	}
-	row = slices.Clone(s.rows.RawValues())
-	for i, value := range row {
-		row[i], size = bytes.Clone(value), size+len(value)+overhead
-	}
-	return row, size, nil
+	// These are the methods of pgx.Rows.
+	CommandTag() pgconn.CommandTag
+	Conn() *pgx.Conn
+	TypeMap() *pgtype.Map
 }
 
-func (s source) Close() error {
-	s.rows.Close()
-	return s.rows.Err()
-}
-
-// rows decode what was read ahead from the embedded rows. Like those, they close themselves at their end, and after an error.
+// rows decode a feed as pgx does, and with its errors. They close themselves at their end, and after an error.
 type rows struct {
-	pgx.Rows
-	load    *track.Load
-	tracked *track.Rows[[][]byte]
-	fields  []pgconn.FieldDescription
-	types   *pgtype.Map // of the connection, which the rows hold until they are closed
+	pgx.Rows // nil
+	feed     feed
+	fields   []pgconn.FieldDescription
+	types    *pgtype.Map // valid until the rows are closed
 
-	row [][]byte // nil unless Next has returned true
-	err error
+	row      [][]byte // nil unless Next has returned true
+	plans    []scanPlan
+	err      error
+	isClosed bool
 }
 
-var errNoRow = errors.New("leasecache: the rows are closed, or Next was not called")
+type scanPlan struct {
+	pgtype.ScanPlan
+	into reflect.Type
+}
 
 func (r *rows) Err() error                                   { return r.err }
 func (r *rows) FieldDescriptions() []pgconn.FieldDescription { return r.fields }
 func (r *rows) RawValues() [][]byte                          { return r.row }
-func (r *rows) Close()                                       { r.row, r.err = nil, cmp.Or(r.err, r.tracked.Close()) }
+func (r *rows) Conn() *pgx.Conn                              { return r.feed.Conn() }
+func (r *rows) TypeMap() *pgtype.Map                         { return r.feed.TypeMap() }
+func (r *rows) Close()                                       { r.closeWith(nil) }
 
-func (r *rows) Next() bool {
-	var err error
-	if r.row, err = r.tracked.Next(); err != nil {
+func (r *rows) CommandTag() pgconn.CommandTag {
+	if !r.isClosed {
+		return pgconn.CommandTag{}
+	}
+	return r.feed.CommandTag()
+}
+
+func (r *rows) closeWith(scanErr error) {
+	if r.isClosed {
+		r.err = cmp.Or(r.err, scanErr)
+		return
+	}
+	r.isClosed, r.row = true, nil
+	r.err = r.feed.close(scanErr)
+}
+
+func (r *rows) Next() (ok bool) {
+	if r.isClosed {
+		return false
+	}
+	if r.row, ok = r.feed.next(); !ok {
 		r.Close()
 	}
-	return err == nil
+	return ok
 }
 
 func (r *rows) Scan(into ...any) error {
-	if len(into) == 1 {
-		if scanner, ok := into[0].(pgx.RowScanner); ok {
-			return r.closeAfter(scanner.ScanRow(r))
-		}
+	err := r.scan(into)
+	if err != nil {
+		r.closeWith(err)
 	}
-	return r.closeAfter(pgx.ScanRow(r.types, r.fields, r.row, into...))
+	return err
 }
 
-func (r *rows) Values() (values []any, err error) {
+func (r *rows) scan(into []any) error {
+	if len(into) == 1 && len(r.row) == len(r.fields) {
+		if scanner, ok := into[0].(pgx.RowScanner); ok {
+			return scanner.ScanRow(r)
+		}
+	}
+	if len(r.row) != len(r.fields) || len(into) != len(r.fields) {
+		return pgx.ScanRow(nil, r.fields, r.row, into...) // for its error
+	}
+	if r.plans == nil {
+		r.plans = make([]scanPlan, len(r.fields))
+	}
+	for i, variable := range into {
+		if variable == nil {
+			continue
+		}
+		plan, field := &r.plans[i], &r.fields[i]
+		if t := reflect.TypeOf(variable); plan.into != t {
+			*plan = scanPlan{r.types.PlanScan(field.DataTypeOID, field.Format, variable), t}
+		}
+		if err := plan.Scan(r.row[i], variable); err != nil {
+			return pgx.ScanArgError{ColumnIndex: i, FieldName: field.Name, Err: err}
+		}
+	}
+	return nil
+}
+
+func (r *rows) Values() ([]any, error) {
+	if r.isClosed {
+		return nil, errors.New("rows is closed")
+	}
+	values, err := r.decodeRow()
+	if err != nil {
+		r.closeWith(err)
+	}
+	return values, err
+}
+
+func (r *rows) decodeRow() (values []any, err error) {
 	if len(r.row) != len(r.fields) {
-		return nil, errNoRow
+		return nil, pgx.ScanRow(nil, r.fields, r.row) // for its error
 	}
 	values = make([]any, len(r.row))
 	for i, field := range r.fields {
 		if values[i], err = r.decode(field, r.row[i]); err != nil {
-			return nil, r.closeAfter(err)
+			return nil, err
 		}
 	}
 	return values, nil
@@ -95,23 +146,16 @@ func (r *rows) decode(field pgconn.FieldDescription, raw []byte) (any, error) {
 	case field.Format == pgx.TextFormatCode:
 		return string(raw), nil
 	}
-	return raw, nil
-}
-
-// closeAfter closes the rows if err is not nil, and returns it.
-func (r *rows) closeAfter(err error) error {
-	if err != nil {
-		r.err = cmp.Or(r.err, err)
-		r.load.Refuse(err) // the loader may go on with a default
-		r.Close()
-	}
-	return err
+	return bytes.Clone(raw), nil
 }
 
 type firstRow struct{ rows pgx.Rows }
 
 func (r firstRow) Scan(into ...any) error {
 	defer r.rows.Close()
+	if err := r.rows.Err(); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(into, func(v any) bool { _, is := v.(*pgtype.DriverBytes); return is }) {
 		return errors.New("cannot scan into *pgtype.DriverBytes from QueryRow") // they are void when the rows are closed
 	}

@@ -35,7 +35,8 @@ func TestClientHasLayers(t *testing.T) {
 	order := []string{
 		"/internal/base", "/internal/scope", "/internal/admission", "/internal/conn", "/internal/claims", "/internal/routing", "/internal/deps",
 		"/internal/local", "/internal/plain", "/internal/fencing", "/internal/hook",
-		"", "/sqlcache/internal/track", "/sqlcache/internal/barrier", "/sqlcache/internal/connector", "/cache", "/pagecache",
+		"", "/sqlcache/internal/track", "/sqlcache/internal/barrier", "/sqlcache/internal/connector", "/sqlcache/internal/sqldriver",
+		"/cache", "/pagecache",
 	}
 	for i, lower := range order {
 		imports := g[module+"/client"+lower].imports

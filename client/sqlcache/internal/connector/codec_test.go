@@ -22,7 +22,7 @@ func TestResultsComeBackExactly(t *testing.T) {
 		require.True(t, ok, v)
 		got := decode(reserved.JoinParts([]byte{0}, 0, data))
 		row := make([]driver.Value, 1)
-		require.NoError(t, (&cursor{result: got}).Next(row))
+		require.NoError(t, (&Hit{result: got}).Next(row))
 		require.Equal(t, []any{all, []driver.Value{v}}, []any{got.columns, row})
 		for n := range data {
 			require.Nil(t, decode(reserved.JoinParts([]byte{0}, 0, data[:n])))

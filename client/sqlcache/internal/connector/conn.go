@@ -3,28 +3,50 @@ package connector
 import (
 	"context"
 	"database/sql/driver"
+	"time"
+	"weak"
 
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// driverConn is what both drivers have.
-type driverConn interface {
-	driver.Conn
-	driver.ConnBeginTx
-	driver.ConnPrepareContext
-	driver.ExecerContext
-	driver.QueryerContext
+// Backend is a connection of the program's driver.
+type Backend interface {
+	// Send passes a query of the program to the driver. It returns when the first row, the end or an error has arrived.
+	Send(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error)
+
+	// The other methods are for the statements that only the cache needs; see track.Conn. Each destination is a sql.Scanner.
+	sqldeps.Session
+	Count(ctx context.Context, text string) (int64, error)
+	SendsAtOnce() bool
+	Discard()
+	// QueryOnce is Query for a text that is not worth preparing.
+	QueryOnce(ctx context.Context, text string, into []any) error
 }
 
-// conn is one connection of the program. Package sql never calls it concurrently.
-type conn struct {
-	connector *connector
-	inner     driverConn
-	layers
-	opaque    bool // see opacity
+// Traits are what a front end knows of a connection. It may change them between two statements.
+type Traits struct {
+	// Name is a part of each key. Connections with the same name get the same values for the same statement, session and rows.
+	Name string
+	// Hooked means that a function of the program may change the session before each use.
+	Hooked bool
+	// Opaque means that an unknown wrapper may change statements or results, so nothing is cached.
+	Opaque bool
+	// Scanning returns rows that scan copied values as the driver would, or false if that is not possible. It is nil if the
+	// front end scans all values itself.
+	Scanning func(copied Rows) (driver.Rows, bool)
+	// Portable means that the front end can decode hits without this connection.
+	Portable bool
+	// Physical identifies the connection if OwnPools.Shared is set.
+	Physical weak.Pointer[byte]
+}
+
+// Conn is what the connector knows of one connection of the program. It is not safe for concurrent use.
+type Conn struct {
+	Traits
+	connector *Connector
+	backend   Backend // nil in a stand-in; see returnedConns
 	server    server
-	idleness  idleness
-	unwrapped bool // the program may use inner itself, until it returns the connection
+	unwrapped bool // see Unwrap
 
 	state    sqldeps.TxState
 	pending  sqldeps.Effects // of the statements that no barrier has followed since their transaction has ended
@@ -34,114 +56,105 @@ type conn struct {
 	locked   bool // the session may hold an advisory lock
 	altered  bool // the program may have changed its session
 
-	cached cachedQuery // the memory of the current one
+	returnedAfter time.Time // the session's time of reading when returnedConns last took it
 }
 
-// IsValid is called when the program returns the connection to the pool. So sql.Conn.Close waits for what was written after Unwrap.
-func (c *conn) IsValid() bool {
+// NewConn takes a connection that is in no transaction. Reset must follow.
+func (k *Connector) NewConn(b Backend, t Traits) *Conn {
+	return &Conn{Traits: t, connector: k, backend: b}
+}
+
+// Reset comes before the program gets the connection from its pool. It fails only if the connection is lost.
+func (c *Conn) Reset(ctx context.Context) error {
+	if c.Hooked || c.unwrapped {
+		c.alterSession()
+		c.unwrapped = false
+	}
+	c.resolveState(ctx)
+	if c.state != sqldeps.Idle {
+		return nil
+	}
+	return c.identify(ctx)
+}
+
+// Unwrap says that the program may use the driver's connection itself, until it returns the connection to its pool.
+func (c *Conn) Unwrap() { c.unwrapped, c.locked = true, true }
+
+// Finish comes when the program returns the connection to its pool. It waits for what the program may have written after Unwrap.
+func (c *Conn) Finish() {
 	if c.unwrapped && c.state == sqldeps.Idle {
-		c.pending |= sqldeps.WritesRows | sqldeps.ChangesCatalog
+		c.pending |= sqldeps.WritesRows | sqldeps.ChangesCatalog | sqldeps.ChangesSession
 		c.write = "Unwrap"
 		c.await(context.Background(), c.settle(nil))
 	}
-	validator, ok := c.inner.(driver.Validator)
-	return !ok || validator.IsValid()
-}
-
-// Unwrap is for sqlcache.Unwrap.
-func (c *conn) Unwrap() driver.Conn {
-	c.unwrapped, c.locked = true, true
-	return c.use()
-}
-
-func (c *conn) Close() error { return c.inner.Close() }
-
-func (c *conn) Ping(ctx context.Context) error {
-	if pinger, ok := c.use().(driver.Pinger); ok {
-		return pinger.Ping(ctx)
-	}
-	return nil
-}
-
-func (c *conn) CheckNamedValue(v *driver.NamedValue) error {
-	if checker, ok := c.inner.(driver.NamedValueChecker); ok {
-		return checker.CheckNamedValue(v)
-	}
-	return driver.ErrSkip
-}
-
-func (c *conn) ResetSession(ctx context.Context) error {
-	if c.hooked || c.unwrapped {
-		c.session, c.altered, c.unwrapped = session{}, true, false
-	}
-	if err := c.resetInner(ctx); err != nil {
-		return err
-	}
-	c.resolveState(ctx)
-	if c.state == sqldeps.Idle && c.identify(ctx) != nil {
-		return driver.ErrBadConn
-	}
-	return nil
 }
 
 // resolveState asks the server if the texts have left it open whether the connection is in a transaction. Only the first statement of a transaction
 // has its time. After an error, the transaction has failed or the connection is lost.
-func (c *conn) resolveState(ctx context.Context) {
+func (c *Conn) resolveState(ctx context.Context) {
 	if c.state != sqldeps.MaybeInTransaction {
 		return
 	}
-	switch rows, err := c.borrowed().Count(ctx, "SELECT WHERE now() = statement_timestamp()"); {
-	case err != nil:
-	case rows == 1:
-		c.state, c.pending = sqldeps.Idle, 0
-	default:
-		c.state = sqldeps.InTransaction
+	if rows, err := c.borrowed().Count(ctx, "SELECT WHERE now() = statement_timestamp()"); err == nil {
+		c.Observe(ctx, rows != 1)
 	}
 }
 
-func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
+// Observe takes the state that the server has reported, which the texts do not always show.
+func (c *Conn) Observe(ctx context.Context, isInTransaction bool) {
+	switch {
+	case isInTransaction:
+		c.state = sqldeps.InTransaction
+	case c.state == sqldeps.MaybeInTransaction: // the statement that has left that state had its barrier
+		c.state, c.pending = sqldeps.Idle, 0
+	case c.state == sqldeps.InTransaction:
+		c.ended(ctx, nil)
+	}
+}
+
+// Exec calls a function that sends a statement whose rows the program does not want.
+func (c *Conn) Exec(ctx context.Context, text string, send func() (driver.Result, error)) (driver.Result, error) {
 	s := c.connector.statements.get(text)
 	c.beforeStatement(ctx, s)
-	result, err := c.inner.ExecContext(ctx, text, args)
-	c.executed(ctx, s, result, err)
+	result, err := send()
+	effects := c.effectsOf(ctx, s)
+	found := err == nil
+	if found && effects&sqldeps.LocksRows != 0 {
+		rows, unknown := result.RowsAffected()
+		found = rows > 0 || unknown != nil
+	}
+	c.await(ctx, c.ran(ctx, s, effects, found, err))
 	return result, err
 }
 
-func (c *conn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	q := query{conn: c, statement: c.connector.statements.get(text), text: text, args: args}
-	return q.run(ctx)
-}
-
-func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
-
-func (c *conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, error) {
+// Begin calls a function that begins a transaction.
+func (c *Conn) Begin(ctx context.Context, begin func() error) error {
 	c.beforeUse(ctx)
-	inner, err := c.inner.BeginTx(ctx, o)
-	if err != nil {
-		return nil, err
+	err := begin()
+	if err == nil {
+		c.state = sqldeps.InTransaction
 	}
-	c.state = sqldeps.InTransaction
-	return &tx{conn: c, inner: inner, ctx: ctx}, nil
-}
-
-type tx struct {
-	conn  *conn
-	inner driver.Tx
-	ctx   context.Context
-}
-
-func (t *tx) Commit() error {
-	if t.conn.pending&sqldeps.WritesRows != 0 {
-		t.conn.connector.tracked.ExpectBarrier()
-	}
-	return t.ended(t.inner.Commit())
-}
-
-func (t *tx) Rollback() error { return t.ended(t.inner.Rollback()) }
-
-// ended relies on the drivers, which give up a connection whose transaction they could not end.
-func (t *tx) ended(err error) error {
-	t.conn.state = sqldeps.Idle
-	t.conn.await(t.ctx, t.conn.settle(err))
 	return err
+}
+
+// Commit calls a function that commits the transaction. It relies on the drivers, which give up a connection whose transaction
+// they could not end.
+func (c *Conn) Commit(ctx context.Context, commit func() error) error {
+	if c.pending&sqldeps.WritesRows != 0 {
+		c.connector.tracked.ExpectBarrier()
+	}
+	return c.Rollback(ctx, commit)
+}
+
+// Rollback is like Commit.
+func (c *Conn) Rollback(ctx context.Context, rollback func() error) error {
+	err := rollback()
+	c.ended(ctx, err)
+	return err
+}
+
+// ended follows the end of a transaction, with the error of that step.
+func (c *Conn) ended(ctx context.Context, err error) {
+	c.state = sqldeps.Idle
+	c.await(ctx, c.settle(err))
 }

@@ -23,7 +23,7 @@ func Eventual(ctx context.Context) context.Context {
 func isEventual(ctx context.Context) bool { return ctx.Value(eventualKey{}) != nil }
 
 // effectsOf may wait for the catalog.
-func (c *conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
+func (c *Conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
 	switch {
 	case s.Fetches && c.pending&sqldeps.Locks != 0: // a cursor locks its rows only now
 		return s.Effects | sqldeps.TakesLock | c.connector.functions.await(ctx).EffectsOf(s.Text)
@@ -36,7 +36,7 @@ func (c *conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
 }
 
 // effectsBefore is effectsOf for a query that has not been sent. It spares most of them the wait for the catalog.
-func (c *conn) effectsBefore(ctx context.Context, s *statement) sqldeps.Effects {
+func (c *Conn) effectsBefore(ctx context.Context, s *statement) sqldeps.Effects {
 	if s.IsQuery && s.MayCall() && c.mayAsk() && c.callsOnlyBuiltIns(ctx, s) {
 		return s.Effects
 	}
@@ -44,41 +44,33 @@ func (c *conn) effectsBefore(ctx context.Context, s *statement) sqldeps.Effects 
 }
 
 // mayAsk reports whether a question of the connector would be outside of the program's transactions.
-func (c *conn) mayAsk() bool { return c.state == sqldeps.Idle && !c.unwrapped }
+func (c *Conn) mayAsk() bool { return c.state == sqldeps.Idle && !c.unwrapped }
 
-// beforeUse comes before a statement or a transaction of the program. Package sql never resets a connection that the program holds.
-func (c *conn) beforeUse(ctx context.Context) {
+// beforeUse comes before a statement or a transaction of the program. No pool resets a connection that the program holds.
+func (c *Conn) beforeUse(ctx context.Context) {
 	scope.Of(ctx).UncachePage() // no marker covers what the page now learns
-	c.use()
 	if c.mayAsk() && c.server.doubts != c.connector.barriers.Misdirected() {
 		_ = c.identify(ctx) // the connection is lost, so the program's statement fails too
 	}
 }
 
 // beforeStatement also prepares the barrier of a statement that will commit a write.
-func (c *conn) beforeStatement(ctx context.Context, s *statement) {
+func (c *Conn) beforeStatement(ctx context.Context, s *statement) {
 	c.beforeUse(ctx)
+	c.expectBarrier(ctx, s)
+}
+
+func (c *Conn) expectBarrier(ctx context.Context, s *statement) {
 	if c.state == sqldeps.Idle && s.Effects&sqldeps.WritesRows != 0 && !isEventual(ctx) {
 		c.connector.tracked.ExpectBarrier()
 	}
-}
-
-// executed follows each Exec.
-func (c *conn) executed(ctx context.Context, s *statement, result driver.Result, err error) {
-	effects := c.effectsOf(ctx, s)
-	found := err == nil
-	if found && effects&sqldeps.LocksRows != 0 {
-		rows, unknown := result.RowsAffected()
-		found = rows > 0 || unknown != nil
-	}
-	c.await(ctx, c.ran(ctx, s, effects, found, err))
 }
 
 // ran follows each statement that has passed through, and returns the barrier for await, or nil. found says whether it had any rows. A failed
 // statement counts too:
 //
 //	1: psql inserts a row. 2: A's SELECT hits "no rows". 3: A's INSERT meets the unique key. 4: A reads again, and must find the row.
-func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier.Barrier) {
+func (c *Conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier.Barrier) {
 	if err == driver.ErrSkip { // package sql prepares it instead
 		return nil
 	}
@@ -104,7 +96,7 @@ func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, f
 	return own
 }
 
-func (c *conn) addPending(s *statement, effects sqldeps.Effects) {
+func (c *Conn) addPending(s *statement, effects sqldeps.Effects) {
 	if c.pending&sqldeps.WritesRows == 0 && effects&sqldeps.WritesRows != 0 {
 		c.write = s.Shape
 	}
@@ -118,19 +110,19 @@ func grantsLock(effects sqldeps.Effects, found bool) bool {
 // gotLock lets the program read what the last holder of a lock has written. It does not wait, because others may wait for the lock.
 //
 //	1: A commits, which frees its lock, and waits for its barrier. 2: B gets the lock. 3: B reads through the pool, and hits. 4: B overwrites A's change.
-func (c *conn) gotLock() {
+func (c *Conn) gotLock() {
 	b := c.connector.barriers
 	b.Owe(b.Request(barrier.Scope{Server: c.server.name}))
 }
 
 // settle is called whenever the pending effects may have been committed, with the error of that step. It returns their
 // barrier, or nil.
-func (c *conn) settle(err error) (own *barrier.Barrier) {
+func (c *Conn) settle(err error) (own *barrier.Barrier) {
 	if c.eventual && err != nil { // a deferred constraint has met a row that the cache may lack
 		c.pending |= sqldeps.WritesRows
 	}
 	if c.pending&sqldeps.ChangesSession != 0 {
-		c.session, c.altered = session{}, true
+		c.alterSession()
 	}
 	if c.pending&sqldeps.DefinesFunctions != 0 {
 		c.connector.functions.forget()
@@ -146,7 +138,7 @@ func (c *conn) settle(err error) (own *barrier.Barrier) {
 }
 
 // await waits for a barrier, which may be nil.
-func (c *conn) await(ctx context.Context, own *barrier.Barrier) {
+func (c *Conn) await(ctx context.Context, own *barrier.Barrier) {
 	if own == nil {
 		return
 	}

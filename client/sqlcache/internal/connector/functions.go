@@ -74,7 +74,7 @@ type builtIn struct {
 }
 
 // callsOnlyBuiltIns asks the catalog about one query, unless the effects of all functions are known.
-func (c *conn) callsOnlyBuiltIns(ctx context.Context, s *statement) bool {
+func (c *Conn) callsOnlyBuiltIns(ctx context.Context, s *statement) bool {
 	r := c.connector.functions.current()
 	if r.found.Load() != nil {
 		return false

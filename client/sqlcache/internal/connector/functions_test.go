@@ -11,9 +11,9 @@ import (
 )
 
 func TestAnAnswerLastsForItsReadingAndDoesNotKeepIt(t *testing.T) {
-	k := New(clienttest.New(t), invalid{}, Options{}).(*connector)
+	k := New(clienttest.New(t), OwnPools{}, Options{})
 	defer k.Close()
-	c := &conn{connector: k}
+	c := &Conn{connector: k}
 	s := k.statements.get(`SELECT "it's"()`) // the catalog is not asked about such a name
 	answer := func() *builtIn {
 		require.False(t, c.callsOnlyBuiltIns(t.Context(), s))

@@ -1,23 +1,25 @@
 package connector
 
 import (
+	"context"
+
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
-func _(c *conn, q *query, t *tx, k *connector, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
+func _(ctx context.Context, c *Conn, q *query, k *Connector, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
 	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
-	mutant.New("Q34: Eventual covers more than rows").In((*conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
-	mutant.New("Q34: Eventual covers a failed commit").In((*conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
-	mutant.New("Q24: a lock needs no barrier").In((*conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
-	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.opaque).Args("-test.run=Q26_")
-	mutant.New("Q20: a write returns without a barrier").In((*conn).settle).Never(c.pending&sqldeps.WritesRows != 0).Args("-test.run=Q20_Every")
-	mutant.New("Q20: a commit returns without a barrier").In((*tx).ended).Skip(func() { t.conn.await(t.ctx, t.conn.settle(err)) }).Args("-test.run=Q20_Every")
-	mutant.New("Q20: a function only reads").In((*conn).effectsOf).Never(s.MayCall()).Args("-test.run=Q20_Every")
+	mutant.New("Q34: Eventual covers more than rows").In((*Conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
+	mutant.New("Q34: Eventual covers a failed commit").In((*Conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
+	mutant.New("Q24: a lock needs no barrier").In((*Conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
+	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.Opaque).Args("-test.run=Q26_")
+	mutant.New("Q20: a write returns without a barrier").In((*Conn).settle).Never(c.pending&sqldeps.WritesRows != 0).Args("-test.run=Q20_Every")
+	mutant.New("Q20: a commit returns without a barrier").In((*Conn).ended).Skip(func() { c.await(ctx, c.settle(err)) }).Args("-test.run=Q20_Every")
+	mutant.New("Q20: a function only reads").In((*Conn).effectsOf).Never(s.MayCall()).Args("-test.run=Q20_Every")
 	mutant.New("Q20: the barrier of a query comes before its commit").In((*query).pass).Always(effects == 0 && !s.Controls).Args("-test.run=Q20_Barrier")
 	mutant.New("Q22: a connector uses the cache after a late barrier").In((*query).examine).Never(k.barriers.IsBehind()).Args("-test.run=Q20_Every")
 	mutant.New("Q23: a transaction uses the cache").In((*query).examine).Never(q.conn.state != sqldeps.Idle).Args("-test.run=Q23_")
-	mutant.New("Q23: SET leaves the session as it was").In((*conn).settle).Never(c.pending&sqldeps.ChangesSession != 0).Args("-test.run=Q23_")
+	mutant.New("Q23: SET leaves the session as it was").In((*Conn).settle).Never(c.pending&sqldeps.ChangesSession != 0).Args("-test.run=Q23_")
 }

@@ -21,13 +21,33 @@ func isFresh(ctx context.Context) bool { return ctx.Value(freshKey{}) != nil }
 // maxResult is the size in bytes beyond which a result is streamed, and not cached.
 const maxResult = 512 << 10
 
-// query is one call of QueryContext.
+// Call is a statement with a result.
+type Call struct {
+	Text string
+	Args []driver.NamedValue
+	// Sender sends the statement as the program has written it, if Backend.Send would not. It may be nil.
+	Sender Sender
+	// Obstacle is the advice for a call that must not be cached because of its form. It may be empty.
+	Obstacle string
+}
+
+// Sender is like Backend.Send, for one text.
+type Sender interface {
+	Send(context.Context, []driver.NamedValue) (driver.Rows, error)
+}
+
+// Query returns a *Hit, rows with copied values, or the driver's own rows.
+func (c *Conn) Query(ctx context.Context, call Call) (driver.Rows, error) {
+	q := query{Call: call, conn: c, statement: c.connector.statements.get(call.Text)}
+	return q.run(ctx)
+}
+
+// query is a Call that is under way.
 type query struct {
-	conn      *conn
+	Call
+	conn      *Conn
+	lender    Lender // replaces conn if that is a stand-in
 	statement *statement
-	text      string
-	args      []driver.NamedValue
-	prepared  *prepared // or nil
 
 	inPage   bool   // the handler of a cached page has called
 	key      string // empty unless it can be cached
@@ -49,6 +69,9 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 		q.statement.kind.payoff.AddOverhead(spent)
 	}
 	cause := q.admit(ctx)
+	if cause == client.MissSession && q.conn.isStandIn() { // another connection may have the statement's session
+		return q.runOnConn(ctx)
+	}
 	if cause == "" {
 		return q.get(ctx)
 	}
@@ -58,8 +81,15 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	return rows, err
 }
 
+func (c *Conn) scanning(copied Rows) (driver.Rows, bool) {
+	if c.Scanning == nil {
+		return copied, true
+	}
+	return c.Scanning(copied)
+}
+
 // withScanner returns rows that scan as the driver's do. If the copied rows cannot, it asks the database.
-func (q *query) withScanner(ctx context.Context, copied fullRows) (driver.Rows, error) {
+func (q *query) withScanner(ctx context.Context, copied Rows) (driver.Rows, error) {
 	if scanning, ok := q.conn.scanning(copied); ok {
 		return scanning, nil
 	}
@@ -78,7 +108,7 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 		return cause
 	}
 	settings := c.session.settings
-	key, ok := keyOf(s, keyScope{c.name, session, settings}, q.args)
+	key, ok := keyOf(s, keyScope{c.Name, session, settings}, q.Args)
 	if !ok {
 		s.kind.payoff.Advise(adviceArgument)
 		return client.MissRefused
@@ -112,8 +142,11 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 		return "", client.MissTransaction
 	case isFresh(ctx), q.conn.unwrapped:
 		return "", client.MissBypassed
-	case q.conn.opaque:
+	case q.conn.Opaque:
 		s.kind.payoff.Advise(adviceWrapper)
+		return "", client.MissRefused
+	case q.Obstacle != "":
+		s.kind.payoff.Advise(q.Obstacle)
 		return "", client.MissRefused
 	case s.unscannable.Load():
 		s.kind.payoff.Advise(adviceType)
@@ -145,14 +178,17 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 
 // send gives the query to the driver as the program has written it.
 func (q *query) send(ctx context.Context) (driver.Rows, error) {
-	if q.prepared != nil {
-		return q.prepared.send(ctx, q.args)
+	if q.Sender != nil {
+		return q.Sender.Send(ctx, q.Args)
 	}
-	return q.conn.inner.QueryContext(ctx, q.text, q.args)
+	return q.conn.backend.Send(ctx, q.Text, q.Args)
 }
 
 // pass asks the database. It finds the effects first, because package sql fails the rows of a committed write if its context ends during a wait.
 func (q *query) pass(ctx context.Context) (driver.Rows, error) {
+	if err := q.takeConn(ctx); err != nil {
+		return nil, err
+	}
 	c, s := q.conn, q.statement
 	c.beforeStatement(ctx, s)
 	effects := c.effectsBefore(ctx, s)

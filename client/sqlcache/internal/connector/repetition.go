@@ -18,21 +18,16 @@ var errOtherSession = errors.New("the connector's own connection has other setti
 // be copied.
 func (q *query) repetition() base.Loader {
 	k, original := q.conn.connector, q.conn.session
-	again := query{statement: q.statement, text: strings.Clone(q.text), args: slices.Clone(q.args)}
-	for i := range again.args {
-		if !detach(reflect.ValueOf(&again.args[i].Value).Elem()) {
+	again := query{Call: Call{Text: strings.Clone(q.Text), Args: slices.Clone(q.Args)}, statement: q.statement}
+	for i := range again.Args {
+		if !detach(reflect.ValueOf(&again.Args[i].Value).Elem()) {
 			return nil
 		}
 	}
 	return func(ctx context.Context, _ []string) ([]base.Result, error) {
-		own, err := k.own[0].Conn(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer own.Close()
 		var result base.Result
-		result.Err = own.Raw(func(inner any) error {
-			again.conn = &conn{connector: k, inner: inner.(driverConn)}
+		result.Err = k.own.WithBackend(ctx, func(own Backend) error {
+			again.conn = k.NewConn(own, Traits{})
 			if again.conn.readSession(ctx, k.tracked.Settings()) != nil || again.conn.session.state != original.state || again.conn.session.settings != original.settings {
 				return errOtherSession
 			}

@@ -40,26 +40,44 @@ func newResult(stored string, all columns, count int, values []driver.Value) *re
 func (r *result) Size() int                { return r.size }
 func (r *result) Stored() (uint32, string) { return 0, r.stored }
 
-// cursor is one caller's rows of a result.
-type cursor struct {
+// Hit is one caller's rows of a cached result.
+type Hit struct {
 	*result
 	singleSet
 	row int
 }
 
-func (c *cursor) Close() error { return nil }
+// Len returns the number of all its rows.
+func (h *Hit) Len() int { return h.count }
+
+// Width returns the number of its columns.
+func (h *Hit) Width() int { return len(h.columns) }
+
+// ColumnName returns the name of one column, without the allocation of Columns.
+func (h *Hit) ColumnName(i int) string { return h.columns[i].name }
+
+func (h *Hit) Close() error { return nil }
+
+// NextShared returns the next row, which the caller must not change, or false after the last one.
+func (h *Hit) NextShared() ([]driver.Value, bool) {
+	if h.row == h.count {
+		return nil, false
+	}
+	h.row++
+	return h.values[(h.row-1)*len(h.columns):][:len(h.columns)], true
+}
 
 // Next gives the caller its own bytes.
-func (c *cursor) Next(values []driver.Value) error {
-	if c.row == c.count {
+func (h *Hit) Next(values []driver.Value) error {
+	row, ok := h.NextShared()
+	if !ok {
 		return io.EOF
 	}
-	for i, value := range c.values[c.row*len(c.columns):][:len(c.columns)] {
+	for i, value := range row {
 		if shared, ok := value.([]byte); ok {
 			value = bytes.Clone(shared)
 		}
 		values[i] = value
 	}
-	c.row++
 	return nil
 }

@@ -69,8 +69,8 @@ type singleSet struct{}
 func (singleSet) HasNextResultSet() bool { return false }
 func (singleSet) NextResultSet() error   { return io.EOF }
 
-// fullRows has the optional interfaces that all versions of Go know.
-type fullRows interface {
+// Rows are those of a driver, with the optional interfaces that describe their columns.
+type Rows interface {
 	driver.RowsNextResultSet
 	driver.RowsColumnTypeScanType
 	driver.RowsColumnTypeDatabaseTypeName

@@ -20,11 +20,10 @@ import (
 
 // servers has what a connector knows about the servers of its connections.
 type servers struct {
-	pooled  bool        // see takesFromPool
 	caching atomic.Bool // a connection has needed its session, so the next one probably will
 
 	mu    sync.Mutex
-	known map[weak.Pointer[byte]]server // of pgx's pool, which hands out the same connections again and again
+	known map[weak.Pointer[byte]]server // see OwnPools.Shared
 }
 
 type server struct {
@@ -38,19 +37,17 @@ const maxKnownConns = 4096
 const unknownServer = "unknown"
 
 // identify makes sure that the connection knows its server. It fails only if the connection is lost.
-func (c *conn) identify(ctx context.Context) error {
+func (c *Conn) identify(ctx context.Context) error {
 	all := &c.connector.servers
 	doubts := c.connector.barriers.Misdirected() // a pooler may have replaced the server since
-	var physical weak.Pointer[byte]
-	if all.pooled {
-		physical = c.physical()
-		c.server = all.get(physical)
+	if c.connector.own.Shared {
+		c.server = all.get(c.Physical)
 	}
 	if c.server.name != "" && c.server.doubts == doubts {
 		return nil
 	}
 	began := time.Now()
-	withSession := all.caching.Load() && !all.pooled && !c.hooked
+	withSession := all.caching.Load() && !c.connector.own.Shared && !c.Hooked
 	name, err := c.askForServer(ctx, withSession)
 	if withSession && sqldeps.IsRejection(err) {
 		name, err = c.askForServer(ctx, false)
@@ -58,7 +55,6 @@ func (c *conn) identify(ctx context.Context) error {
 	if sqldeps.IsRejection(err) {
 		c.connector.tracked.WarnOfRejection("server", err)
 		name, err = unknownServer, nil
-		c.noteScanning(ctx)
 	}
 	c.connector.hooks.Payback.Miss(time.Since(began))
 	c.connector.hooks.Payback.Statement()
@@ -66,12 +62,12 @@ func (c *conn) identify(ctx context.Context) error {
 		return err
 	}
 	c.server = server{name, doubts}
-	all.put(physical, c.server)
+	all.put(c.Physical, c.server)
 	return nil
 }
 
 // askForServer may also read the session, so that a hit on a new connection needs no further question.
-func (c *conn) askForServer(ctx context.Context, withSession bool) (string, error) {
+func (c *Conn) askForServer(ctx context.Context, withSession bool) (string, error) {
 	var name sql.NullString
 	list := sqldeps.Server
 	into := []any{&name}
@@ -82,26 +78,13 @@ func (c *conn) askForServer(ctx context.Context, withSession bool) (string, erro
 		into = append(into, question.into...)
 	}
 	// Like a barrier, the query calls set_config. So a proxy sends both to the primary.
-	rows, err := c.use().QueryContext(ctx, "SELECT "+list+" FROM set_config('synchronous_commit', 'local', true)", c.unprepared())
-	if err != nil {
-		return "", err
-	}
-	c.connector.scansColumns.Store(scansColumns(rows))
-	if err := readRows(rows, into, nil); err != nil {
+	if err := c.backend.QueryOnce(ctx, "SELECT "+list+" FROM set_config('synchronous_commit', 'local', true)", into); err != nil {
 		return "", err
 	}
 	if question != nil {
 		c.takeAnswer(question)
 	}
 	return name.String, nil
-}
-
-// noteScanning finds out what askForServer would have seen of the driver's rows.
-func (c *conn) noteScanning(ctx context.Context) {
-	if rows, err := c.use().QueryContext(ctx, "SELECT 1", c.unprepared()); err == nil {
-		c.connector.scansColumns.Store(scansColumns(rows))
-		_ = rows.Close() // the program's statement will meet that error too
-	}
 }
 
 func (all *servers) get(physical weak.Pointer[byte]) server {

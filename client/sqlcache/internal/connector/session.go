@@ -23,15 +23,22 @@ type session struct {
 	settings string        // of extensions, where they differ from their defaults
 	known    int           // how many of those were asked for
 	timeout  time.Duration // the shorter of statement_timeout and lock_timeout; 0 is none
+
+	wasAltered bool // it is unknown because the program may have changed it
 }
+
+func (c *Conn) alterSession() { c.session, c.altered = session{wasAltered: true}, true }
+
+// ForgetSession follows a use of the connection that the connector has not seen.
+func (c *Conn) ForgetSession() { c.session = session{wasAltered: c.session.wasAltered} }
 
 // sessionLife is for what changes without a statement that shows it, such as a reload of the server's configuration.
 const sessionLife = 10 * time.Second
 
 // sessionState is called only outside of transactions, because their end undoes SET LOCAL.
-func (c *conn) sessionState(ctx context.Context, payer *admission.Kind, key string) string {
+func (c *Conn) sessionState(ctx context.Context, payer *admission.Kind, key string) string {
 	settings := c.connector.tracked.Settings()
-	if time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {
+	if c.isStandIn() || time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {
 		return c.session.state
 	}
 	began := time.Now()
@@ -44,7 +51,7 @@ func (c *conn) sessionState(ctx context.Context, payer *admission.Kind, key stri
 	}
 	c.connector.servers.caching.Store(true)
 	payer.AddOverhead(time.Since(began))
-	if c.hooked || c.connector.servers.pooled {
+	if c.Hooked || c.connector.own.Shared {
 		payer.NoteCheck(key, time.Since(began))
 	}
 	return c.session.state
@@ -68,7 +75,7 @@ type sessionQuestion struct {
 	locked   sql.NullBool
 }
 
-func (c *conn) newSessionQuestion(settings track.Settings) *sessionQuestion {
+func (c *Conn) newSessionQuestion(settings track.Settings) *sessionQuestion {
 	q := &sessionQuestion{list: sqldeps.SessionState, defaults: settings, names: slices.Sorted(maps.Keys(settings))}
 	q.into = []any{&q.state}
 	q.add(timeoutMillis, &q.timeout)
@@ -87,7 +94,7 @@ func (q *sessionQuestion) add(column string, into sql.Scanner) {
 	q.into = append(q.into, into)
 }
 
-func (c *conn) takeAnswer(q *sessionQuestion) {
+func (c *Conn) takeAnswer(q *sessionQuestion) {
 	timeout := time.Duration(q.timeout.Int64) * time.Millisecond
 	c.locked = q.locked.Bool
 	c.session = session{state: q.state.String, read: time.Now(), known: len(q.names), timeout: timeout}
@@ -98,7 +105,7 @@ func (c *conn) takeAnswer(q *sessionQuestion) {
 	}
 }
 
-func (c *conn) readSession(ctx context.Context, settings track.Settings) error {
+func (c *Conn) readSession(ctx context.Context, settings track.Settings) error {
 	q := c.newSessionQuestion(settings)
 	if err := c.borrowed().Query(ctx, "SELECT "+q.list, nil, q.into, nil); err != nil {
 		return err

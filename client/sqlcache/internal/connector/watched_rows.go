@@ -13,7 +13,7 @@ import (
 type watchedRows struct {
 	columns
 	ctx       context.Context
-	conn      *conn
+	conn      *Conn
 	statement *statement
 	effects   sqldeps.Effects
 
@@ -26,13 +26,13 @@ type watchedRows struct {
 	liftDebt func()           // or nil
 }
 
-func (c *conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner driver.Rows) driver.Rows {
+func (c *Conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner driver.Rows) driver.Rows {
 	r := &watchedRows{columns: columnsOf(inner), ctx: ctx, conn: c, statement: s, effects: effects, inner: inner}
 	result, copyable := c.scanning(r)
 	if copyable && s.Single && (c.state != sqldeps.InTransaction || effects&sqldeps.Locks != 0) {
 		r.readAhead()
 	} else {
-		result = streaming(r)
+		result = r.streaming()
 	}
 	if r.inner != nil && effects&sqldeps.Locks != 0 {
 		c.gotLock()
@@ -59,7 +59,7 @@ func (r *watchedRows) readAhead() {
 			r.ahead, r.found, size = append(r.ahead, row), true, size+bytes+1
 		}
 	}
-	if r.statement.TriesLock && r.found && r.ahead[0][0] == false {
+	if r.statement.TriesLock && r.found && isFalse(r.ahead[0][0]) {
 		r.effects &^= r.statement.Effects
 	}
 	_ = r.complete() // it notes its error
@@ -136,4 +136,29 @@ func (r *watchedRows) NextResultSet() error {
 		r.columns = columnsOf(r.inner)
 	}
 	return err
+}
+
+// isFalse takes a Boolean column, which a driver may also pass on as the server's text or bytes.
+func isFalse(v driver.Value) bool {
+	raw, _ := v.([]byte)
+	return v == false || string(raw) == "f" || string(raw) == "\x00"
+}
+
+// streaming returns rows that were not read ahead, and that the driver scans itself.
+func (r *watchedRows) streaming() driver.Rows {
+	if scanner, ok := r.inner.(driver.RowsColumnScanner); ok {
+		return streamingRows{r, scanner}
+	}
+	return r
+}
+
+type streamingRows struct {
+	*watchedRows
+	scanner driver.RowsColumnScanner
+}
+
+func (r streamingRows) NextRow() error { return r.advanced(r.scanner.NextRow()) }
+
+func (r streamingRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
+	return r.scanner.ScanColumn(ctx, i, into)
 }

@@ -1,4 +1,4 @@
-package connector
+package sqldriver
 
 import (
 	"context"
@@ -11,22 +11,23 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/drivers"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 // Driver makes connectors from the DSNs of a registered driver.
 type Driver struct {
 	inner   driver.Driver
 	client  *client.Client
-	options Options
+	options connector.Options
 
 	mu    sync.Mutex
 	byDSN map[string]driver.Connector // for Open
 }
 
 // NewDriver takes the name of pgx's or lib/pq's driver, or of a wrapper around one.
-func NewDriver(c *client.Client, name string, o Options) (*Driver, error) {
-	if c == nil || o.WriteWait < 0 || o.TTL < 0 {
-		return nil, fmt.Errorf("%w: sqlcache needs a client, and no option may be negative", client.ErrInvalid)
+func NewDriver(c *client.Client, name string, o connector.Options) (*Driver, error) {
+	if err := o.Check(c); err != nil {
+		return nil, err
 	}
 	const cure = `use "pgx" of github.com/jackc/pgx/v5/stdlib, or "postgres" of github.com/lib/pq`
 	db, err := sql.Open(name, "") // package sql has no other way to find a driver
@@ -52,7 +53,7 @@ func (d *Driver) OpenConnector(dsn string) (driver.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	k.(*connector).driver = d
+	k.(*pool).driver = d
 	return k, nil
 }
 

@@ -1,9 +1,8 @@
-package connector
+package sqldriver
 
 import (
 	"cmp"
 	"database/sql/driver"
-	"fmt"
 	"reflect"
 	"regexp"
 
@@ -52,12 +51,4 @@ func layersOf(conn driver.Conn) (l layers) {
 		l.name += " pq"
 	}
 	return l
-}
-
-// opacity returns why nothing can be cached on the connection, or nil.
-func (c *conn) opacity() error {
-	if c.unknown == nil || c.connector.options.TransparentWrappers {
-		return nil
-	}
-	return fmt.Errorf("its type is %v", c.unknown)
 }

@@ -1,4 +1,4 @@
-package connector
+package sqldriver
 
 import (
 	"database/sql"
@@ -7,19 +7,16 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 // A driver may scan a column into the program's variable itself, and pgx does so for slices, maps and structs. The connector has
 // only copies of the values, so it turns them back into what the server has sent, and gives that to the type map of the connection.
 
-func scansColumns(r driver.Rows) bool {
-	_, ok := r.(driver.RowsColumnScanner)
-	return ok
-}
-
 // scanning returns copied rows that scan as the driver's do, or false if that is not possible.
-func (c *conn) scanning(r fullRows) (driver.Rows, bool) {
-	if !c.connector.scansColumns.Load() {
+func (c *conn) scanning(r connector.Rows) (driver.Rows, bool) {
+	if scansColumns := c.pool.scansColumns.Load(); scansColumns == nil || !*scansColumns {
 		return r, true
 	}
 	if c.types == nil {
@@ -52,7 +49,7 @@ func (m *typeMap) oidOf(name string) uint32 {
 }
 
 type scanningRows struct {
-	fullRows
+	connector.Rows
 	types *typeMap
 	oids  []uint32
 	row   []driver.Value
@@ -132,23 +129,4 @@ func isPlain(t reflect.Type) bool {
 		}
 	}
 	return false
-}
-
-// streaming returns rows that were not read ahead, and that the driver scans itself.
-func streaming(r *watchedRows) driver.Rows {
-	if scanner, ok := r.inner.(driver.RowsColumnScanner); ok {
-		return streamingRows{r, scanner}
-	}
-	return r
-}
-
-type streamingRows struct {
-	*watchedRows
-	scanner driver.RowsColumnScanner
-}
-
-func (r streamingRows) NextRow() error { return r.advanced(r.scanner.NextRow()) }
-
-func (r streamingRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
-	return r.scanner.ScanColumn(ctx, i, into)
 }

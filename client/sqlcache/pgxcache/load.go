@@ -1,9 +1,3 @@
-// Package pgxcache is package sqlcache for programs that use pgx without database/sql. The two work alike, and can share their values.
-//
-//	db := pgxcache.New(c, pool, sqlcache.Options{})
-//	orders := cache.New(c, "order", pgxcache.Load(db, func(ctx context.Context, q pgxcache.Conn, id int64) (Order, error) {
-//		return queries.New(q).GetOrder(ctx, id)
-//	}))
 package pgxcache
 
 import (
@@ -31,17 +25,14 @@ func New(c *client.Client, pool *pgxpool.Pool, _ sqlcache.Options) *DB {
 	if pool == nil {
 		return new(DB)
 	}
-	atOnce := pool.Config().ConnConfig.DefaultQueryExecMode != pgx.QueryExecModeDescribeExec
-	return &DB{pool, track.New(c, func(ctx context.Context) (track.Conn, error) {
-		conn, err := pool.Acquire(ctx)
-		return pooled{conn, atOnce}, err
-	})}
+	return &DB{pool, track.New(c, connsOf(pool))}
 }
 
 // orEmpty lets a nil DB fail with an error.
 func (db *DB) orEmpty() *DB { return cmp.Or(db, new(DB)) }
 
 // Wait returns when the cached queries of all clients show every commit that was complete before the call, as [sqlcache.DB.Wait] does.
+// While the cache or the follower is down, each call takes the follower's whole bound. The writes of a [Pool] do not wait that long.
 func (db *DB) Wait(ctx context.Context) error { return db.orEmpty().tracked.Wait(ctx) }
 
 // Conn runs the statements of a loader. The queries that sqlc generates for pgx/v5 take it as their DBTX. Like a pool, it runs each statement in a

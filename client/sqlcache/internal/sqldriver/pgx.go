@@ -1,4 +1,4 @@
-package connector
+package sqldriver
 
 import (
 	"database/sql/driver"

@@ -1,9 +1,11 @@
-package connector
+package sqldriver
 
 import (
 	"context"
 	"database/sql/driver"
 	"strings"
+
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 func (c *conn) Prepare(text string) (driver.Stmt, error) {
@@ -17,15 +19,14 @@ func (c *conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, er
 	if err != nil {
 		return nil, err
 	}
-	return &prepared{Stmt: inner, conn: c, statement: c.connector.statements.get(text), text: text}, nil
+	return &prepared{Stmt: inner, conn: c, text: text}, nil
 }
 
 // prepared keeps the driver's Exec and Query, which package sql never calls beside those with a context.
 type prepared struct {
 	driver.Stmt
-	conn      *conn
-	statement *statement
-	text      string
+	conn *conn
+	text string
 }
 
 // withoutContext is a driver.Stmt that has only those, as that of lib/pq for COPY.
@@ -46,23 +47,26 @@ func (p *prepared) CheckNamedValue(v *driver.NamedValue) error {
 	return p.conn.CheckNamedValue(v)
 }
 
-func (p *prepared) ExecContext(ctx context.Context, args []driver.NamedValue) (result driver.Result, err error) {
-	p.conn.beforeStatement(ctx, p.statement)
-	if inner, ok := p.Stmt.(driver.StmtExecContext); ok {
-		result, err = inner.ExecContext(ctx, args)
-	} else if err = ctx.Err(); err == nil {
-		result, err = withoutContext(p.Stmt).Exec(valuesOf(args))
-	}
-	p.conn.executed(ctx, p.statement, result, err)
-	return result, err
+func (p *prepared) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
+	p.conn.use()
+	return p.conn.rules.Exec(ctx, p.text, func() (driver.Result, error) {
+		if inner, ok := p.Stmt.(driver.StmtExecContext); ok {
+			return inner.ExecContext(ctx, args)
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		return withoutContext(p.Stmt).Exec(valuesOf(args))
+	})
 }
 
 func (p *prepared) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	q := query{conn: p.conn, statement: p.statement, text: p.text, args: args, prepared: p}
-	return q.run(ctx)
+	return p.conn.rules.Query(ctx, connector.Call{Text: p.text, Args: args, Sender: p})
 }
 
-func (p *prepared) send(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+// Send implements connector.Sender.
+func (p *prepared) Send(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+	p.conn.use()
 	if inner, ok := p.Stmt.(driver.StmtQueryContext); ok {
 		return inner.QueryContext(ctx, args)
 	}

@@ -1,4 +1,4 @@
-package connector
+package sqldriver
 
 import (
 	"database/sql/driver"
@@ -13,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 func TestPgxIsFoundInsideWrappers(t *testing.T) {
@@ -29,10 +31,10 @@ func TestAChangedPgxCountsAsHooked(t *testing.T) {
 
 // Package sql looks for optional interfaces, so a wrapper that lacks a new one changes what programs can do.
 func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
-	scanner := &conn{connector: new(connector), layers: layers{types: new(typeMap)}}
-	scanner.connector.scansColumns.Store(true)
-	copied, _ := scanner.scanning(new(rows))
-	ours := []any{new(connector), new(conn), new(prepared), new(tx), copied}
+	scanner := &conn{pool: new(pool), layers: layers{types: new(typeMap)}}
+	scanner.pool.scansColumns.Store(new(true))
+	copied, _ := scanner.scanning(noColumns{})
+	ours := []any{new(pool), new(conn), new(prepared), new(tx), copied}
 	// The connector returns the driver's own drivers and results, values are the program's, and the others are deprecated.
 	exempt := strings.Fields("Driver DriverContext Result Valuer ValueConverter Execer Queryer ColumnConverter")
 	all, err := importer.Default().Import("database/sql/driver")
@@ -52,3 +54,7 @@ func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
 		}), "no wrapper implements driver.%s", name)
 	}
 }
+
+type noColumns struct{ connector.Rows }
+
+func (noColumns) Columns() []string { return nil }

@@ -1,0 +1,209 @@
+package pgxcache
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasecache/leasecache/client/internal/scope"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
+)
+
+// checkout is one use of a connection of the bare pool, until its release. That of a query begins without a connection, and
+// implements connector.Lender.
+type checkout struct {
+	pool *Pool
+
+	request  chan acquisition // nil unless Await has asked the pool
+	err      error            // of Lend
+	acquired *pgxpool.Conn
+	*physical
+
+	isAcquired bool // the program has a PoolConn, and only its Release ends the checkout
+	hasTx      bool // otherwise, the end of a transaction does; and without that, the end of the rows or the batch
+	isReleased bool
+	open       openResult // nil if there is none
+}
+
+type acquisition struct {
+	conn *pgxpool.Conn
+	err  error
+}
+
+// openResult is the rows or the batch that the program has not closed yet.
+type openResult interface {
+	// abandon comes before the connection goes to other callers.
+	abandon()
+}
+
+// physical is what a Pool keeps with one of pgx's connections.
+type physical struct {
+	*backend
+	rules   *connector.Conn
+	lastUse *pgxpool.Conn // nil if the program may have changed the connection's types since
+}
+
+func (c *checkout) IsBusy() bool {
+	stat := c.pool.bare.Stat()
+	return stat.IdleConns() == 0 && stat.TotalConns() == stat.MaxConns()
+}
+
+func (c *checkout) Await(ctx context.Context, patience time.Duration) bool {
+	if c.acquired != nil || c.err != nil {
+		return true
+	}
+	if c.request == nil {
+		c.request = make(chan acquisition, 1)
+		go func() { c.request <- c.acquire(ctx) }()
+	}
+	select {
+	case result := <-c.request:
+		c.request <- result
+		return true
+	case <-time.After(patience):
+		return false
+	}
+}
+
+func (c *checkout) acquire(ctx context.Context) acquisition {
+	if c.pool.isClosed.Load() {
+		return acquisition{err: errClosed}
+	}
+	c.pool.rules.ExpectConn()
+	conn, err := c.pool.bare.Acquire(ctx)
+	return acquisition{conn, err}
+}
+
+func (c *checkout) Lend(ctx context.Context) (*connector.Conn, error) {
+	if c.acquired == nil && c.err == nil {
+		c.err = c.takeConn(ctx)
+	}
+	if c.err != nil {
+		scope.Of(ctx).UncachePage() // its handler may show something else in place of the rows
+		return nil, c.err
+	}
+	return c.rules, nil
+}
+
+func (c *checkout) takeConn(ctx context.Context) error {
+	var result acquisition
+	if c.request != nil {
+		result = <-c.request
+	} else {
+		result = c.acquire(ctx)
+	}
+	if result.err != nil {
+		return result.err
+	}
+	c.acquired, c.physical = result.conn, c.pool.physicalOf(result.conn.Conn())
+	if c.pool.isHooked || !isNextUse(c.lastUse, c.acquired) { // the bare pool may have handed it out meanwhile
+		c.rules.ForgetSession()
+		c.readTypes()
+	}
+	c.lastUse = c.acquired
+	err := c.rules.Reset(ctx)
+	if err != nil {
+		c.release()
+	}
+	return err
+}
+
+func (p *physical) readTypes() {
+	types, areDefault := describeTypes(p.conn.TypeMap())
+	p.rules.Name, p.rules.Portable = "pgxpool "+modeOf(p.conn).String()+types, areDefault
+}
+
+func (p *Pool) physicalOf(conn *pgx.Conn) *physical {
+	data := conn.PgConn().CustomData()
+	known, ok := data[p.dataKey].(*physical)
+	if !ok {
+		b := newBackend(conn)
+		known = &physical{backend: b, rules: p.rules.NewConn(b, connector.Traits{Hooked: p.isHooked})}
+		data[p.dataKey] = known
+	}
+	return known
+}
+
+// unwrap says that the program has got pgx's own connection.
+func (c *checkout) unwrap() {
+	if !c.isReleased {
+		c.rules.Unwrap()
+		c.lastUse = nil
+	}
+}
+
+func (c *checkout) isInTransaction() bool {
+	return !c.conn.IsClosed() && c.conn.PgConn().TxStatus() != 'I'
+}
+
+// prepare comes before each statement. It returns false if pgx will refuse the statement without sending it.
+func (c *checkout) prepare(ctx context.Context) bool {
+	if c.isReleased || c.open != nil || c.conn.IsClosed() {
+		return false
+	}
+	c.rules.Observe(ctx, c.isInTransaction())
+	return true
+}
+
+// showBusy lets pgx refuse all statements while the program has open rows, until the result is called. That is so with the bare
+// pool, but a hit or rows that were read ahead leave the connection free. A program would then work only while it has hits.
+func (c *checkout) showBusy() (undo func()) {
+	if c.open == nil || c.conn.PgConn().IsBusy() {
+		return func() {}
+	}
+	pipeline := c.conn.PgConn().StartPipeline(context.Background())
+	return func() { _ = pipeline.Close() } // it is empty
+}
+
+// closedResult follows the end of the rows or the batch.
+func (c *checkout) closedResult() {
+	c.open = nil
+	c.releaseUnlessOpen()
+}
+
+func (c *checkout) releaseUnlessOpen() {
+	if c.open == nil && !c.isAcquired && !c.hasTx {
+		c.release()
+	}
+}
+
+// release waits for the barriers that are still due, and returns the connection to the pool.
+func (c *checkout) release() {
+	if c.acquired == nil || c.isReleased {
+		return
+	}
+	defer c.acquired.Release()
+	c.leave()
+	if c.conn.PgConn().IsBusy() || c.isInTransaction() { // the pool would close it too, but only after the barrier
+		c.Discard()
+	}
+	c.finish()
+	if c.lastUse == nil {
+		c.readTypes()
+	}
+	if !c.conn.IsClosed() {
+		c.rules.Return(c.conn.PgConn().CleanupDone())
+	}
+}
+
+func (c *checkout) hijack() *pgx.Conn {
+	if !c.isReleased {
+		c.leave()
+		c.finish()
+	}
+	return c.acquired.Hijack()
+}
+
+func (c *checkout) leave() {
+	c.isReleased = true
+	if c.open != nil {
+		c.open.abandon()
+	}
+}
+
+func (c *checkout) finish() {
+	c.rules.Observe(context.Background(), c.isInTransaction())
+	c.rules.Finish()
+}
