@@ -1,12 +1,17 @@
 package sqlcache_test
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/client/sqlcache/pgxcache"
 )
 
 const forumSchema = `
@@ -27,9 +32,26 @@ const (
 )
 
 // forum is one instance of a small web application.
-type forum struct{ db *sql.DB }
+type forum struct {
+	db   *sql.DB
+	pool pgxcache.Conn // in place of db, unless it is nil
+}
+
+func (f *forum) exec(ctx context.Context, statement string, arg any) (err error) {
+	if f.pool != nil {
+		_, err = f.pool.Exec(ctx, statement, arg)
+	} else {
+		_, err = f.db.ExecContext(ctx, statement, arg)
+	}
+	return err
+}
 
 func (f *forum) read(statement string, arg any, into ...any) error {
+	if f.pool != nil {
+		rows, _ := f.pool.Query(context.Background(), statement, arg)
+		_, err := pgx.ForEachRow(rows, into, func() error { return nil })
+		return err
+	}
 	rows, err := f.db.Query(statement, arg)
 	if err != nil {
 		return err
@@ -52,8 +74,7 @@ func (f *forum) posts(topic int) error {
 func (f *forum) ranking(int) error { return f.read(bestMembers, 10, new(string), new(int), new(int)) }
 
 func (f *forum) like(topic int) error {
-	_, err := f.db.Exec("UPDATE post SET likes = likes + 1 WHERE id = $1", topic+500*rand.N(20))
-	return err
+	return f.exec(context.Background(), "UPDATE post SET likes = likes + 1 WHERE id = $1", topic+500*rand.N(20))
 }
 
 type forumRequest func(f *forum, topic int) error
@@ -96,6 +117,12 @@ func BenchmarkForum(b *testing.B) {
 		{"a page, 1 in 2 writes, rush", "pgx", page(2), rush},
 		{"a write", "pgx", (*forum).like, usual},
 		{"a write, rush", "pgx", (*forum).like, rush},
+		{"pgxpool: a row by its key", "pgxpool", (*forum).topic, usual},
+		{"pgxpool: a join of 20 rows", "pgxpool", (*forum).posts, usual},
+		{"pgxpool: a page, 1 in 100 writes", "pgxpool", page(100), usual},
+		{"pgxpool: a page, 1 in 20 writes", "pgxpool", page(20), usual},
+		{"pgxpool: a page, 1 in 20 writes, rush", "pgxpool", page(20), rush},
+		{"pgxpool: a write", "pgxpool", (*forum).like, usual},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			for _, s := range sites {

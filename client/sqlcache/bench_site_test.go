@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlcache/pgxcache"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
 	"github.com/leasecache/leasecache/internal/test/process"
@@ -49,7 +50,22 @@ func (s *site) newClient(b *testing.B, fencer client.Fencer) *client.Client {
 	return c
 }
 
+func (s *site) newPoolForum(b *testing.B) *forum {
+	bare := openPool(b, s.Server.DSN("postgres"), withConns(16))
+	if s.nodes == nil {
+		return &forum{pool: bare}
+	}
+	cached, err := pgxcache.Wrap(s.newClient(b, nil), bare, sqlcache.Options{})
+	require.NoError(b, err)
+	b.Cleanup(cached.Close)
+	return &forum{pool: cached}
+}
+
+// newForum takes the name of a driver of database/sql, or "pgxpool".
 func (s *site) newForum(b *testing.B, driver string) *forum {
+	if driver == "pgxpool" {
+		return s.newPoolForum(b)
+	}
 	var db *sql.DB
 	var err error
 	if s.nodes == nil {
@@ -60,7 +76,7 @@ func (s *site) newForum(b *testing.B, driver string) *forum {
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, db.Close()) })
 	db.SetMaxIdleConns(16)
-	return &forum{db}
+	return &forum{db: db}
 }
 
 // otherTicks is the processor time of the program and the nodes.
@@ -106,7 +122,7 @@ func (s *site) serve(b *testing.B, request forumRequest, t traffic, length time.
 	end := time.Now().Add(length)
 	times := make([][]time.Duration, t.callers)
 	var all sync.WaitGroup
-	all.Go(func() { timeRequests(b, &forum{s.Admin}, (*forum).like, 100*time.Millisecond, end) })
+	all.Go(func() { timeRequests(b, &forum{db: s.Admin}, (*forum).like, 100*time.Millisecond, end) })
 	for i := range times {
 		all.Go(func() { times[i] = timeRequests(b, s.instances[i%len(s.instances)], request, t.pause, end) })
 	}

@@ -29,10 +29,10 @@ const (
 )
 
 // BenchmarkTrips divides the median time of each operation by the time of a bare query. With the long delay of `make netbench`,
-// that counts the round trips that follow one another. It has topics for 20 iterations.
+// that counts the round trips that follow one another. It has topics for 18 iterations.
 func BenchmarkTrips(b *testing.B) {
 	s := newSite(b).withCache()
-	bare := &forum{s.Admin}
+	bare := &forum{db: s.Admin}
 	topic := 0
 	timeOf := func(b *testing.B, run step) time.Duration {
 		began := time.Now()
@@ -43,7 +43,7 @@ func BenchmarkTrips(b *testing.B) {
 		slices.Sort(times)
 		return times[len(times)/2].Seconds()
 	}
-	for _, o := range append(typedOperations(b, s), connectorOperations(b, s)...) {
+	for _, o := range slices.Concat(typedOperations(b, s), connectorOperations(b, s, "connector", "pgx"), connectorOperations(b, s, "pgxpool", "pgxpool")) {
 		b.Run(o.name, func(b *testing.B) {
 			var times, trips []time.Duration
 			for b.Loop() {
@@ -114,9 +114,9 @@ func typedOperations(b *testing.B, s *site) []operation {
 	}
 }
 
-func connectorOperations(b *testing.B, s *site) []operation {
-	one := s.newForum(b, "pgx")
-	other := s.newForum(b, "pgx")
+func connectorOperations(b *testing.B, s *site, name, driver string) []operation {
+	one := s.newForum(b, driver)
+	other := s.newForum(b, driver)
 	keepCached := func(int) (err error) { // statements without hits would go to the database
 		for range 30 {
 			err = errors.Join(err, one.topic(0), one.posts(0), other.topic(0))
@@ -124,20 +124,17 @@ func connectorOperations(b *testing.B, s *site) []operation {
 		return err
 	}
 	writeWith := func(ctx context.Context) step {
-		return func(id int) error {
-			_, err := one.db.ExecContext(ctx, renameTopic, id)
-			return err
-		}
+		return func(id int) error { return one.exec(ctx, renameTopic, id) }
 	}
 	write := writeWith(b.Context())
 	return []operation{
-		{"connector: a hit on a copy", []step{keepCached, one.topic, one.topic, one.topic}, one.topic},
-		{"connector: a first hit in another instance", []step{keepCached, one.topic}, other.topic},
-		{"connector: a miss of a row", []step{keepCached}, one.topic},
-		{"connector: a reload of a changed row", []step{keepCached, one.topic, one.topic, write}, one.topic},
-		{"connector: a miss of a join", []step{keepCached}, one.posts},
-		{"connector: a write", nil, write},
-		{"connector: a write of a copied row", []step{keepCached, other.topic, other.topic, other.topic}, write},
-		{"connector: a write with Eventual", nil, writeWith(sqlcache.Eventual(b.Context()))},
+		{name + ": a hit on a copy", []step{keepCached, one.topic, one.topic, one.topic}, one.topic},
+		{name + ": a first hit in another instance", []step{keepCached, one.topic}, other.topic},
+		{name + ": a miss of a row", []step{keepCached}, one.topic},
+		{name + ": a reload of a changed row", []step{keepCached, one.topic, one.topic, write}, one.topic},
+		{name + ": a miss of a join", []step{keepCached}, one.posts},
+		{name + ": a write", nil, write},
+		{name + ": a write of a copied row", []step{keepCached, other.topic, other.topic, other.topic}, write},
+		{name + ": a write with Eventual", nil, writeWith(sqlcache.Eventual(b.Context()))},
 	}
 }

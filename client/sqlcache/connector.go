@@ -10,7 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlcache/internal/sqldriver"
 )
 
-// Options are for Open, Register and Connector, with their defaults in brackets. Postgres and pgxcache.New need none.
+// Options are for Open, Register, Connector and pgxcache.Wrap, with their defaults in brackets. Postgres and pgxcache.New need none.
 type Options struct {
 	// WriteWait is how long a write waits until all instances will read it [250 ms].
 	WriteWait time.Duration
@@ -40,7 +40,7 @@ func Connector(c *client.Client, inner driver.Connector, o Options) driver.Conne
 	return sqldriver.New(c, inner, connector.Options(o))
 }
 
-// Fresh returns a context whose queries through a Connector always ask the database. Use it after a NOTIFY, or a write that has bypassed the
+// Fresh returns a context whose queries through a Connector or a pgxcache.Pool always ask the database. Use it after a NOTIFY, or a write that has bypassed the
 // connector.
 func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 

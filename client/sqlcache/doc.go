@@ -16,5 +16,5 @@
 // What it does not understand is never cached, such as the clock or the program's own functions. The statement still runs, and the client's
 // log has one warning with the reason and the cure.
 //
-// Package pgxcache has Load for pgx's own pool. docs/client/connector.md is the manual.
+// Package pgxcache does both for pgx's own pool. docs/client/connector.md is the manual.
 package sqlcache

@@ -13,6 +13,9 @@ func (n *narrowing) advice(sc *scan) string {
 		return sc.renamed
 	}
 	for _, flags := range []bool{false, true} {
+		if flags && sc.ignoresCase {
+			return adviceCase
+		}
 		for i := range sc.columns {
 			for _, e := range slices.Concat(sc.equalities, sc.optional, n.joins) {
 				if e.field == (field{sc, &sc.columns[i]}) && n.isKnown(e.operand) && (flags || !e.isFlag()) {
@@ -27,6 +30,24 @@ func (n *narrowing) advice(sc *scan) string {
 		}
 	}
 	return adviceEquality
+}
+
+// adviceCase is the only way, because the database and a client could disagree on the lower case of a letter.
+const adviceCase = "to ignore case, store the text in lower case in an ordinary column of type text, " +
+	"turn the argument into lower case in your program, and compare the two with ="
+
+// comparesWithoutCase reports whether a condition has an =, a column of text, and a function that changes case.
+func (s *scan) comparesWithoutCase(condition []token) bool {
+	var compares, hasText, changesCase bool
+	for i, t := range condition[min(1, len(condition)):] {
+		before := condition[i]
+		compares = compares || t == token{operator, "="}
+		changesCase = changesCase || t.is("(") && before.isWord("lower", "upper", "casefold")
+		if column := s.column(t.text); before.is(".") && column != nil {
+			hasText = hasText || column.spelling() == texts
+		}
+	}
+	return compares && hasText && changesCase
 }
 
 // isKnown reports whether the values come from nothing but arguments, constants and lookups.

@@ -33,6 +33,7 @@ type scan struct {
 	optional     []equality   // those that hold if their argument is given; see assumeGiven
 	index        index        // the zero value if it uses none
 	merged       bool         // its rows are merged with others, which then go by its name
+	ignoresCase  bool         // it compares a column of text, and changes the case of one side
 	renamed      string       // why the plan may print its columns under other names, and the cure; empty if it does not
 }
 
@@ -292,6 +293,7 @@ func (r *planReader) findEqualities(n *node) {
 		for _, condition := range []string{n.IndexCond, n.RecheckCond, n.Filter} {
 			tokens, _ := tokenize(condition) // none after an error
 			s.alternatives = bothOf(s.alternatives, r.alternatives(tokens))
+			s.ignoresCase = s.ignoresCase || slices.ContainsFunc(split(tokens, "and"), s.comparesWithoutCase)
 		}
 	}
 	joining := r.equalities(n.JoinFilter)

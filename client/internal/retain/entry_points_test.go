@@ -75,6 +75,8 @@ var uses = []struct {
 	{name: "shared trip", withPostgres: sharedTrip, functions: "pgxfence.Query pgxfence.QueryList pgxfence.QueryBatch"},
 	{name: "derivation", withPostgres: derivation, functions: "sqlcache.Load pgxcache.Load"},
 	{name: "connector", withPostgres: connector, functions: "sqlcache.Open sqlcache.Register"},
+	{name: "wrapped pool", withPostgres: wrappedPool, functions: "pgxcache.Pool.Query pgxcache.Pool.QueryRow pgxcache.Pool.Exec pgxcache.Pool.CopyFrom " +
+		"pgxcache.Pool.BeginTx pgxcache.PoolConn.Query pgxcache.PoolConn.QueryRow pgxcache.PoolConn.Exec pgxcache.PoolConn.CopyFrom pgxcache.PoolConn.BeginTx"},
 }
 
 func TestNoEntryPointKeepsItsCallersString(t *testing.T) {

@@ -3,7 +3,7 @@ package retain_test
 import (
 	"context"
 	"crypto/rand"
-	"database/sql"
+	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -271,6 +271,27 @@ func connector(p *postgres) {
 	defer db.Close()
 	p.reuse()
 
+	p.compareHits(c, func() { p.requireMeaning("bird", db.QueryRowContext(ctx, p.lend(meaningOf), p.lend("owl"))) })
+
+	conn, err := db.Conn(ctx)
+	require.NoError(p.t, err)
+	defer conn.Close()
+	prepared, err := conn.PrepareContext(ctx, p.lend(meaningOf))
+	require.NoError(p.t, err)
+	defer prepared.Close()
+	p.overwrite() // package sql keeps the text too, but needs it only for another connection
+	p.requireMeaning("insect", prepared.QueryRowContext(ctx, "bee"))
+	p.awaitHits(c, func() { p.requireMeaning("insect", prepared.QueryRowContext(ctx, "bee")) })
+}
+
+func (p *postgres) requireMeaning(want string, row interface{ Scan(...any) error }) {
+	var meaning string
+	require.NoError(p.t, row.Scan(&meaning))
+	require.Equal(p.t, want, meaning)
+}
+
+// compareHits repeats a read until CheckFreshness has run its statement again several times, after the buffers were reused.
+func (p *postgres) compareHits(c *client.Client, read func()) {
 	var equal, old atomic.Int64
 	c.Observe(client.Observer{Freshness: func(_ context.Context, _ string, staleFor time.Duration) {
 		if staleFor > 0 {
@@ -280,25 +301,31 @@ func connector(p *postgres) {
 		}
 	}})
 	c.CheckFreshness(client.FreshnessOptions{Share: 1, Pause: time.Millisecond, Grace: -1})
-	requireMeaning := func(want string, row *sql.Row) {
-		var meaning string
-		require.NoError(p.t, row.Scan(&meaning))
-		require.Equal(p.t, want, meaning)
-	}
 	p.await("comparisons", func() bool {
-		requireMeaning("bird", db.QueryRowContext(ctx, p.lend(meaningOf), p.lend("owl")))
+		read()
 		p.reuse()
 		return equal.Load()+old.Load() >= 10
 	})
 	require.Zero(p.t, old.Load())
+}
 
-	conn, err := db.Conn(ctx)
+func wrappedPool(p *postgres) {
+	c, ctx := p.followedClient(), p.t.Context()
+	pool, err := pgxcache.Wrap(c, p.pgxPool("1&default_query_exec_mode=exec"), sqlcache.Options{}) // in other modes, pgx keeps each text
 	require.NoError(p.t, err)
-	defer conn.Close()
-	prepared, err := conn.PrepareContext(ctx, p.lend(meaningOf))
+	defer pool.Close()
+	p.compareHits(c, func() { p.requireMeaning("bird", pool.QueryRow(ctx, p.lend(meaningOf), p.lend("owl"))) })
+
+	conn, err := pool.Acquire(ctx)
 	require.NoError(p.t, err)
-	defer prepared.Close()
-	p.overwrite() // package sql keeps the text too, but needs it only for another connection
-	requireMeaning("insect", prepared.QueryRowContext(ctx, "bee"))
-	p.awaitHits(c, func() { requireMeaning("insect", prepared.QueryRowContext(ctx, "bee")) })
+	defer conn.Release()
+	tx, err := conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: p.lend("BEGIN; CREATE TEMP TABLE copied (word text) ON COMMIT DROP")})
+	require.NoError(p.t, err)
+	_, err = conn.Exec(ctx, p.lend("INSERT INTO copied VALUES ($1)"), p.lend("owl"))
+	require.NoError(p.t, err)
+	_, err = conn.CopyFrom(ctx, pgx.Identifier{p.lend("copied")}, []string{p.lend("word")}, pgx.CopyFromRows(nil))
+	require.NoError(p.t, errors.Join(err, tx.Commit(ctx)))
+	p.reuse()
+	p.awaitHits(c, func() { p.requireMeaning("insect", conn.QueryRow(ctx, p.lend(meaningOf), p.lend("bee"))) })
+	p.reuse()
 }

@@ -38,6 +38,9 @@ type sending struct {
 func (r *route) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads []load) ([]loaded, error) {
 	s := sending{conn: c.conn.Conn(), route: r, loads: loads, results: make([]loaded, len(loads))}
 	state := stateOf(s.conn)
+	if state.preparesAll {
+		r.preparesAll.Store(true)
+	}
 	parts := s.split(state)
 	for i, part := range parts {
 		end := nextTransaction
@@ -64,7 +67,7 @@ func (s *sending) split(state *connState) (parts [][]int) {
 	var statements []string // of each part; empty for those that the connection knows
 	for i, l := range s.loads {
 		statement := l.statement
-		if !state.describes || state.sent[statement] {
+		if !state.describes || state.sent[statement] && !state.preparesAll {
 			statement = ""
 		}
 		part := slices.Index(statements, statement)

@@ -75,8 +75,9 @@ type loaded struct {
 // read on a replica.
 type route struct {
 	groups.Queue[load, loaded]
-	number                int
-	hasHooks, preparesAll atomic.Bool // of one of its pools
+	number      int
+	hasHooks    atomic.Bool // one of its pools has them
+	preparesAll atomic.Bool // one of its connections has shown that, so statements that shared a trip would be split anyway
 }
 
 func newRoute(number int, hasRoom func() bool) *route {
@@ -88,9 +89,6 @@ func newRoute(number int, hasRoom func() bool) *route {
 
 func (r *route) use(pools ...*pgxpool.Pool) {
 	r.hasHooks.Store(slices.ContainsFunc(pools, seesCallers))
-	r.preparesAll.Store(slices.ContainsFunc(pools, func(pool *pgxpool.Pool) bool {
-		return pool.Config().ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeDescribeExec // see sending.split
-	}))
 }
 
 func (r *route) run(ctx context.Context, l load, trip groups.Trip[load, loaded]) (loaded, error) {

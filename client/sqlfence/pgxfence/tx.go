@@ -11,11 +11,12 @@ import (
 // pgx makes a pgx.Tx only with a round trip of its own, so there is none for a BEGIN in a batch. But a pgx.Tx only passes
 // statements to its connection until its Commit or Rollback is called. So one of them serves many transactions.
 type connState struct {
-	prepares  bool   // the program lets pgx keep prepared statements
-	describes bool   // pgx encodes arguments for the types that the server has named
-	open      pgx.Tx // for the next transaction; nil if there is none
-	reading   pgx.Tx // the same for a readTx
-	closed    pgx.Tx // rejects all statements
+	prepares    bool   // the program lets pgx keep prepared statements
+	describes   bool   // pgx encodes arguments for the types that the server has named
+	preparesAll bool   // pgx prepares a statement anew at each use
+	open        pgx.Tx // for the next transaction; nil if there is none
+	reading     pgx.Tx // the same for a readTx
+	closed      pgx.Tx // rejects all statements
 
 	sent    map[string]bool // the statements of queries that pgx has probably still prepared
 	maxSent int
@@ -40,6 +41,7 @@ func stateOf(conn *pgx.Conn) *connState {
 		config := conn.Config()
 		s = &connState{prepares: config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.StatementCacheCapacity >= minStatementCache}
 		s.describes = config.DefaultQueryExecMode != pgx.QueryExecModeExec && config.DefaultQueryExecMode != pgx.QueryExecModeSimpleProtocol
+		s.preparesAll = config.DefaultQueryExecMode == pgx.QueryExecModeDescribeExec
 		s.sent = make(map[string]bool)
 		s.maxSent = config.DescriptionCacheCapacity / 2 // the program needs the rest
 		if config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {

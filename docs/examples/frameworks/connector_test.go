@@ -6,6 +6,7 @@ import (
 
 	"entgo.io/ent/dialect"
 	entsql "entgo.io/ent/dialect/sql"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect/pgdialect"
@@ -36,6 +37,12 @@ func TestConnector(t *testing.T) {
 	engine, err := CachedXORM(dsn)
 	require.NoError(t, err)
 	defer engine.Close()
+	pool, err := pgxpool.New(ctx, dsn)
+	require.NoError(t, err)
+	defer pool.Close()
+	catalog, err := NewCatalog(c, pool)
+	require.NoError(t, err)
+	defer catalog.Close()
 
 	type Note struct{ gorm.Model }
 	for range 3 {
@@ -47,8 +54,9 @@ func TestConnector(t *testing.T) {
 	}
 
 	reads := map[string]func(price *int64) error{
-		"sqlc": func(price *int64) (err error) { *price, err = queries.New(db).GetPrice(ctx, 1); return err },
-		"sqlx": func(price *int64) error { return x.Get(price, "SELECT price FROM product WHERE id = $1", 1) },
+		"sqlc":            func(price *int64) (err error) { *price, err = queries.New(db).GetPrice(ctx, 1); return err },
+		"sqlc on pgxpool": func(price *int64) (err error) { *price, err = catalog.Price(ctx, 1); return err },
+		"sqlx":            func(price *int64) error { return x.Get(price, "SELECT price FROM product WHERE id = $1", 1) },
 		"bun": func(price *int64) error {
 			return b.NewSelect().Table("product").Column("price").Where("id = ?", 1).Scan(ctx, price)
 		},
@@ -70,6 +78,7 @@ func TestConnector(t *testing.T) {
 		},
 	}
 	for i, write := range []func(price int64) error{
+		func(price int64) error { return catalog.SetPrices(ctx, map[int64]int64{1: price}) },
 		func(price int64) error {
 			_, err := x.NamedExec("UPDATE product SET price = :price", Product{Price: price})
 			return err

@@ -7,3 +7,11 @@ sql:
       go:
         package: queries
         out: queries
+  - engine: postgresql
+    schema: schema.sql
+    queries: query.sql
+    gen:
+      go:
+        package: pgxqueries
+        out: pgxqueries
+        sql_package: pgx/v5

@@ -17,7 +17,7 @@ const (
 )
 
 // hitsOfQueries has a figure for each kind of reader.
-var hitsOfQueries = []string{connectorHits, spinningMemoryHits, queryHits}
+var hitsOfQueries = []string{connectorHits, poolHits, spinningMemoryHits, queryHits}
 
 // holdTruces begins each truce when the present faults are over.
 func (r *run) holdTruces() {

@@ -48,9 +48,11 @@ func openDatabase(dsn string) (*sql.DB, *sqlfence.Fence, error) {
 // versions are those of some rows, by id.
 type versions map[int64]int64
 
+const incrementRows = "UPDATE item SET version = version + 1 WHERE id = ANY($1) RETURNING id, version"
+
 // increment raises the versions of rows. Outside of a transaction, the result is committed.
 func increment(ctx context.Context, tx sqlfence.Tx, ids []int64) (versions, error) {
-	return scanVersions(tx.QueryContext(ctx, "UPDATE item SET version = version + 1 WHERE id = ANY($1) RETURNING id, version", ids))
+	return scanVersions(tx.QueryContext(ctx, incrementRows, ids))
 }
 
 // load reads the versions of rows in a new snapshot, and tells the oracle.

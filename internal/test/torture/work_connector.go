@@ -2,14 +2,10 @@ package main
 
 import (
 	"context"
-	"database/sql"
 	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/leasecache/leasecache/client/sqlcache"
 )
@@ -17,25 +13,21 @@ import (
 // The figures of the connector, which is a part of the cached queries.
 const (
 	connectorHits      = "cached queries: hits of the connector"
+	poolHits           = "cached queries: hits of the wrapped pool"
 	connectorConfirmed = "cached queries: confirmed writes of the connector"
 )
 
-// connectorWriter writes and reads through sqlcache.Connector. A version is at once the floor for its writer, and for all others unless the writer
+// connectorWriter writes and reads through sqlcache.Connector and pgxcache.Wrap. A version is at once the floor for its writer, and for all others unless the writer
 // has counted its barrier as late.
 func connectorWriter(r *run, rng *rand.Rand) func() {
-	config, err := pgx.ParseConfig(r.postgres.DSN("postgres"))
-	r.must(err)
-	dbs := make(map[*app]*sql.DB)
+	ends := make(map[*app]*frontEnds)
 	sites := make(map[*app]http.Handler)
-	query := func(ctx context.Context, db *sql.DB, row *row) ([]byte, error) {
-		found, err := scanVersions(db.QueryContext(ctx, queriesOfARow[row.id%int64(len(queriesOfARow))], row.id))
-		return row.value(found[row.id]), err
-	}
 	for _, a := range r.apps {
-		db := sql.OpenDB(sqlcache.Connector(a.client, stdlib.GetConnector(*config), sqlcache.Options{}))
-		context.AfterFunc(r.ctx, func() { _ = db.Close() })
-		dbs[a] = db
-		sites[a] = a.site("queries", func(ctx context.Context, row *row) ([]byte, error) { return query(ctx, db, row) })
+		f, err := openFrontEnds(a.client, r.postgres.DSN("postgres"))
+		r.must(err)
+		context.AfterFunc(r.ctx, f.close)
+		ends[a] = f
+		sites[a] = a.site("queries", func(ctx context.Context, row *row) ([]byte, error) { return f.read(ctx, int(row.id%cachedWays), row) })
 	}
 	hits := func(a *app) (n uint64) {
 		for _, kind := range a.client.Stats().Kinds {
@@ -46,26 +38,29 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 		return n
 	}
 	read := func(a *app, row *row, own int64) {
-		rd, before := beginRead(row), hits(a)
+		rd := beginRead(row)
 		if own > rd.floor.version {
 			rd.floor = bound{own, "its own write", time.Now()}
 		}
-		if value, err := query(r.ctx, dbs[a], row); err == nil {
-			r.check(rd, value, "the connector")
-		}
-		if hits(a) > before {
-			r.figures.add(connectorHits, 1)
+		for way, figure := range [cachedWays]string{connectorHits, poolHits} {
+			before := hits(a)
+			if value, err := ends[a].read(r.ctx, way, row); err == nil {
+				r.check(rd, value, [cachedWays]string{"the connector", "the wrapped pool"}[way])
+			}
+			if hits(a) > before {
+				r.figures.add(figure, 1)
+			}
 		}
 		if make(browser).visit(r, sites[a], rd) {
 			r.figures.add(connectorsPages, 1)
 		}
 	}
-	writeBeside := func(a *app, row *row, eventual bool) { // so that barriers overlap and overtake
+	writeBeside := func(a *app, row *row, way int, eventual bool) { // so that barriers overlap and overtake
 		ctx := r.ctx
 		if eventual {
 			ctx = sqlcache.Eventual(ctx)
 		}
-		written, _ := increment(ctx, dbs[a], []int64{row.id}) // after an error there are none
+		written, _ := ends[a].increment(ctx, way, row)
 		r.committed(written, "the connector")
 		if !eventual {
 			read(a, row, written[row.id])
@@ -75,6 +70,7 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
 		r.readUntil(connectorHits, func() { read(writer, changed, 0) })
+		r.readUntil(poolHits, func() { read(writer, changed, 0) })
 		r.readUntil(connectorsPages, func() { read(writer, changed, 0) })
 		var written versions
 		var others sync.WaitGroup
@@ -82,10 +78,11 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 		besideReaders(changed, func() {
 			late := writer.client.Stats().Warnings["late write"]
 			for i := range rng.IntN(4) {
-				other := pick(rng, r.queried.rows...)
-				others.Go(func() { writeBeside(writer, other, i == 2) })
+				other, way := pick(rng, r.queried.rows...), rng.IntN(allWays)
+				others.Go(func() { writeBeside(writer, other, way, i == 2) })
 			}
-			written, err = increment(r.ctx, dbs[writer], []int64{changed.id})
+			var err error
+			written, err = ends[writer].increment(r.ctx, rng.IntN(allWays), changed)
 			r.committed(written, "the connector")
 			if err == nil && r.ctx.Err() == nil && writer.client.Stats().Warnings["late write"] == late {
 				changed.raise(written[changed.id], "a confirmed barrier")

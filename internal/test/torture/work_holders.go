@@ -33,6 +33,7 @@ type holderRequest struct {
 	CutOff      bool // the packets from the nodes are lost until the next read
 	Starve      bool // other goroutines then keep its processors busy for a while
 	Query, Spin bool // see queryReader
+	Way         int  // of that query; see frontEnds
 }
 
 type holderReply struct {
@@ -190,7 +191,7 @@ func holdCopies(text string) error {
 		cut.Store(request.CutOff)
 		var value []byte
 		if row := r.table.byID[request.ID]; request.Query {
-			value = queries.read(row, request.Spin)
+			value = queries.read(row, request.Way, request.Spin)
 		} else {
 			value, _ = a.caches[row.family].Get(context.Background(), row.id) // errors are expected during faults
 		}

@@ -2,16 +2,11 @@ package main
 
 import (
 	"context"
-	"database/sql"
 	"math/rand/v2"
 	"syscall"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
-
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/sqlcache"
 )
 
 // The figures of the holders that read through the connector.
@@ -23,10 +18,10 @@ const (
 
 // spinningReaders returns a function that surrounds a write. Meanwhile, two processes read its row without pause, so they keep their leases.
 func spinningReaders(r *run, rng *rand.Rand) func(changed *row, write func()) {
-	holders := []*holder{r.startHolder(), r.startHolder()}
+	holders := [cachedWays]*holder{r.startHolder(), r.startHolder()}
 	read := func(row *row, spin bool) {
-		for _, h := range holders {
-			reply := h.ask(row, holderRequest{ID: row.id, Query: true, Spin: spin})
+		for way, h := range holders {
+			reply := h.ask(row, holderRequest{ID: row.id, Query: true, Spin: spin, Way: way})
 			r.figures.add(spinningHits, reply.Hits)
 			r.figures.add(spinningMemoryHits, reply.Copies)
 		}
@@ -36,7 +31,7 @@ func spinningReaders(r *run, rng *rand.Rand) func(changed *row, write func()) {
 		read(changed, true)
 		r.sleep(5 * time.Millisecond)
 		if rng.IntN(3) == 0 {
-			r.must(holders[0].cmd.Process.Signal(syscall.SIGSTOP))
+			r.must(holders[rng.IntN(cachedWays)].cmd.Process.Signal(syscall.SIGSTOP))
 			r.figures.add(spinningPaused, 1)
 		}
 		write()
@@ -46,24 +41,19 @@ func spinningReaders(r *run, rng *rand.Rand) func(changed *row, write func()) {
 
 // queryReader is the connector of a holder's process.
 type queryReader struct {
-	db   *sql.DB
+	ends *frontEnds
 	stop context.CancelFunc // ends the spinning
 }
 
 func newQueryReader(c *client.Client, dsn string) (*queryReader, error) {
-	config, err := pgx.ParseConfig(dsn)
-	if err != nil {
-		return nil, err
-	}
-	return &queryReader{sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*config), sqlcache.Options{})), func() {}}, nil
+	ends, err := openFrontEnds(c, dsn)
+	return &queryReader{ends, func() {}}, err
 }
 
 // read returns nil after an error. With spin, it goes on reading until the next call.
-func (q *queryReader) read(row *row, spin bool) []byte {
-	query := func() (versions, error) {
-		return scanVersions(q.db.Query(queriesOfARow[row.id%int64(len(queriesOfARow))], row.id))
-	}
-	found, err := query()
+func (q *queryReader) read(row *row, way int, spin bool) []byte {
+	query := func() ([]byte, error) { return q.ends.read(context.Background(), way, row) }
+	value, err := query()
 	q.stop()
 	if spin {
 		var spinning context.Context
@@ -77,5 +67,5 @@ func (q *queryReader) read(row *row, spin bool) []byte {
 	if err != nil {
 		return nil
 	}
-	return row.value(found[row.id])
+	return value
 }

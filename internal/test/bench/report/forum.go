@@ -8,7 +8,8 @@ const forumMethod = `## The connector
 A small forum runs with the bare pgx driver, and with the [connector](../client/connector.md), three nodes and a follower. A
 *page* checks a session, and shows a board or a topic. Eight callers pause 20 ms between requests; in a *rush*, 16 callers
 never pause. Another program changes ten posts a second. Ratios are cached divided by bare, so above 1
-the connector took longer. The four turns of each side are pooled, so a row counts as one round.
+the connector took longer. The rows with *pgxpool* compare pgx's own pool with its wrapper. The four turns of each side are pooled,
+so a row counts as one round.
 `
 
 func forumSection(forum goBenchmark) string {

@@ -77,6 +77,7 @@ var suites = []suite{
 	{dir: "client/sqlfence/pgxfence", by: "internal/test/torture", tests: "^TestShortRun$", postgres: true},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
+	{dir: "client/sqlcache/pgxcache", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/barrier", tests: "^TestSchedule_", simulated: true},
 	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlcache/pgxcache"
+)
+
+// frontEnds are the two forms of the connector in one program. What one has written, the other must read.
+type frontEnds struct {
+	db   *sql.DB
+	bare *pgxpool.Pool
+	pool *pgxcache.Pool
+}
+
+// The ways in which a statement goes through the connector. Only the first two are cached.
+const (
+	throughSQL = iota
+	throughPool
+	inPoolTransaction
+	inPoolBatch
+
+	cachedWays, allWays = throughPool + 1, inPoolBatch + 1
+)
+
+func openFrontEnds(c *client.Client, dsn string) (*frontEnds, error) {
+	bare, err := pgxpool.New(context.Background(), dsn)
+	if err != nil {
+		return nil, err
+	}
+	f := &frontEnds{bare: bare, db: sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*bare.Config().ConnConfig), sqlcache.Options{}))}
+	f.pool, err = pgxcache.Wrap(c, bare, sqlcache.Options{})
+	return f, err
+}
+
+func (f *frontEnds) close() {
+	_ = f.db.Close()
+	f.pool.Close()
+	f.bare.Close()
+}
+
+// read runs one of the queries of a row.
+func (f *frontEnds) read(ctx context.Context, way int, row *row) ([]byte, error) {
+	found, err := f.run(ctx, way, queriesOfARow[row.id%int64(len(queriesOfARow))], row.id)
+	return row.value(found[row.id]), err
+}
+
+// increment returns no versions after an error.
+func (f *frontEnds) increment(ctx context.Context, way int, row *row) (versions, error) {
+	return f.run(ctx, way, incrementRows, []int64{row.id})
+}
+
+func (f *frontEnds) run(ctx context.Context, way int, statement string, arg any) (_ versions, err error) {
+	found := versions{}
+	collect := func(rows pgx.Rows, _ error) error { // the rows have that error
+		var id, version int64
+		_, err := pgx.ForEachRow(rows, []any{&id, &version}, func() error {
+			found[id] = version
+			return nil
+		})
+		return err
+	}
+	switch way {
+	case throughSQL:
+		return scanVersions(f.db.QueryContext(ctx, statement, arg))
+	case throughPool:
+		err = collect(f.pool.Query(ctx, statement, arg))
+	case inPoolTransaction:
+		err = pgx.BeginFunc(ctx, f.pool, func(tx pgx.Tx) error { return collect(tx.Query(ctx, statement, arg)) })
+	case inPoolBatch:
+		var batch pgx.Batch
+		batch.Queue(statement, arg)
+		results := f.pool.SendBatch(ctx, &batch)
+		err = errors.Join(collect(results.Query()), results.Close())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
+}
