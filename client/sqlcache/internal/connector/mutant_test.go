@@ -8,7 +8,8 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
-func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
+func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, all *returnedConns, other *returnedConn,
+	s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
 	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
 	mutant.New("Q34: Eventual covers more than rows").In((*Conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
@@ -25,7 +26,8 @@ func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, s *statem
 	mutant.New("Q40: an open batch owes nothing").In((*Batch).BeforeResult).Never(!b.isOwed).Args("-test.run=Q40_")
 	mutant.New("Q40: an unwrapped connection has not written").In((*Conn).Finish).Never(c.unwrapped).Args("-test.run=Q40_")
 	mutant.New("Q41: a stand-in outlives a SET").In((*Conn).Return).Never(c.session.wasAltered).Args("-test.run=Q41_")
-	mutant.New("Q41: a stand-in ignores the other connections").In((*returnedConns).add).Never(c.altered).Args("-test.run=Q41_")
+	mutant.New("Q41: a stand-in ignores the other connections").In((*returnedConns).add).
+		Never(other.standIn.keyScope() != all.newest.standIn.keyScope()).Args("-test.run=Q41_")
 	mutant.New("Q41: a pool with hooks has a stand-in").In((*Conn).Return).Never(c.Hooked).Args("-test.run=Q41_")
 	mutant.New("Q42: a load takes any connection").In((*query).takeEqualConn).Never(c.keyScope() != q.conn.keyScope()).Args("-test.run=Q42_")
 }
