@@ -41,7 +41,7 @@
 // The packages cache and sqlfence are built on the rest of this package. Use it directly only to cache raw bytes under
 // your own keys, or for a database that sqlfence does not support:
 //
-//	c, err := client.New(client.Options{TTL: time.Hour}) // the TTL is for writes that bypass the client
+//	c, err := client.New(client.Options{})
 //	v, err := c.Get(ctx, "product:1", loadProduct) // miss → lease → load → fill
 //	err = c.Update(ctx, []string{"product:1"}, write) // intent → write → commit or abort
 //	err = c.Invalidate(ctx, "product:1") // for writers without an intent
@@ -96,11 +96,10 @@
 // such a pointer stays as it is if it has methods, if it is in a type with MarshalText, or if it is unexported in a type
 // with methods. In all these cases, and in a loader's closure, clone a string that comes from a request.
 //
-// A context cannot be copied, and the client may read its values after the call has returned. So pass
-// c.Request.Context() with gin, c.UserContext() with Fiber 2, and c.Context() with Fiber 3. Never pass c itself, Fiber 2's
-// c.Context() or Fiber 3's c.RequestCtx(). Typed caches recognize gin's c, and end a load with its caller then, as they do for a
-// tenant. Other reads rely on this rule alone: those of this package, of CheckFreshness, and of a cache without a tenant, also if
-// it reads a tenant's cache or that reads it.
+// A context cannot be copied, so each load ends with its caller, and no value is loaded with a context that serves the next request.
+// Two things may still read the values of a context after its call has returned: a loader that a typed cache has abandoned, whose
+// result is dropped, and CheckFreshness. To keep them from racing with the next request, pass c.Request.Context() with gin,
+// c.UserContext() with Fiber 2, and c.Context() with Fiber 3, and not c itself.
 //
 // # Goroutines
 //

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,8 +16,8 @@ import (
 // Errors for errors.Is.
 var (
 	// ErrNotFound means that the database has no such value. A [Loader] returns it,
-	// and then [Client.Get] does too. It is a result, not a failure.
-	ErrNotFound = errors.New("leasecache: not found")
+	// and then [Client.Get] does too. It is a result, not a failure. For errors.Is, it is also sql.ErrNoRows and pgx.ErrNoRows.
+	ErrNotFound error = notFoundError{}
 
 	// ErrUnavailable means that the cache could not be reached, or replied that it
 	// cannot serve the request now. It matches [*ServerError] with such a reply, and
@@ -361,4 +362,13 @@ func unexpected(c *conn.Conn, rep *conn.Reply) error {
 		return err
 	}
 	return &TransportError{Addr: c.Addr, Sent: true, Err: fmt.Errorf("%w: unexpected reply %s", conn.ErrGarbage, rep.Code)}
+}
+
+type notFoundError struct{}
+
+func (notFoundError) Error() string { return "leasecache: not found" }
+
+// Is knows pgx.ErrNoRows by its text and by what it wraps, because this package must not import pgx.
+func (notFoundError) Is(target error) bool {
+	return target == sql.ErrNoRows || errors.Unwrap(target) == sql.ErrNoRows && target.Error() == "no rows in result set"
 }

@@ -1,17 +1,21 @@
 package client
 
 import (
+	"context"
+
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package cache.
 func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad, m *aftermath, due removals, mayHaveFailed, aHasOutwaited, bHasOutwaited bool,
-	k *missedKey, in Intents, w leasedLoad, writer *attempt, lending *lendingContext, key, value any, c *call, err error) {
-	mutant.New("A24: a load for a tenant outlives its caller").In((*sharedReads).newContext).Always(!l.owner.endsLoad).
-		In((*sharedReads).leave).Never(r.endsLoad)
-	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.endsLoad)
-	mutant.New("A26: the first reader to wake gets a tenant's lease").In((*sharedReads).advance).Never(k.leftToHeir(r))
+	k *missedKey, in Intents, w leasedLoad, writer *attempt, lending *lendingContext, key, value any, c *call, err error, around *scope.Loader) {
+	mutant.New("A24: a load outlives its caller").In((*readPath).loadInBackground).Replace(l.owner.ctx, context.WithoutCancel(l.owner.ctx)).
+		In((*sharedReads).leave).Never(r == l.owner)
+	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.abandonsLoader)
+	mutant.New("A24: a low-level load inside an abandoned one is kept").In((*call).load).Never(around != nil)
+	mutant.New("A26: the first reader to wake gets the lease").In((*sharedReads).advance).Never(k.leftToHeir(r))
 	mutant.New("A26: only deadlines choose the heir").In((*succession).outlasts).Never(aHasOutwaited != bHasOutwaited)
 	mutant.New("A26: an heir is chosen before the last load is finished").In((*sharedLoad).isEnding).Replace(l.ending, false)
 	mutant.New("A25: a deadline counts only when its timer has fired").In((*reader).hasEnded).Replace(base.ContextErr(r.ctx), r.ctx.Err())

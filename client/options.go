@@ -76,8 +76,8 @@ type Options struct {
 	// returns a Conflict [3].
 	Attempts int
 
-	// TTL is the time to live of values whose loader sets none [0: no limit]. Set it: it also
-	// limits how long readers get an old value after a write that bypasses the cache.
+	// TTL is the time to live of values whose loader or FillOptions set none [10 min]. It limits how long readers get an old value
+	// after a write that bypasses the cache. More than 30 days counts as 30 days.
 	// A cache from cache.New ignores it, and has the option cache.TTL.
 	TTL time.Duration
 	// NegativeTTL is how long the cache keeps "not found" [0: it does not].
@@ -157,6 +157,7 @@ func (o Options) withDefaults() (Options, error) {
 	setDefault(&o.SettleTimeout, 2*time.Second)
 	setDefault(&o.MaxWait, defaultMaxWait)
 	setDefault(&o.Intent, 5*time.Second)
+	setDefault(&o.TTL, 10*time.Minute)
 	for name, n := range map[string]int{
 		"PoolSize": o.PoolSize, "WaitConns": o.WaitConns, "Attempts": o.Attempts, "MaxValue": o.MaxValue,
 	} {

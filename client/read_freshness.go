@@ -40,7 +40,7 @@ type FreshnessOptions struct {
 // log has the keys of old values, at most one a minute.
 //
 // A comparison runs in the background, one at a time, and delays no caller. It calls the loader that was given to Get,
-// with the values of its context, and perhaps after Get has returned, also for a tenant. So that context must not be one that a
+// with the values of its context, and perhaps after Get has returned. So that context must not be one that a
 // framework reuses. Hits of GetMulti, of a Get inside a loader or a write function, and of a typed cache under gin's own context, are
 // not compared. The connector repeats the query on a connection of its own.
 func (c *Client) CheckFreshness(o FreshnessOptions) {

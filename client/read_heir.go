@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// succession chooses the heir of a lease: the waiting reader that should use it. A load for a tenant ends with the reader that has
+// succession chooses the heir of a lease: the waiting reader that should use it. A load ends with the reader that has
 // begun it. If the first reader to wake got the lease:
 //
 //	A26. 1: a load takes 3 s, and a job waits for a minute. 2: one of a crowd gets the lease, and leaves after 2 s. 3: the next

@@ -14,39 +14,40 @@ import (
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
-// loadInBackground runs the load of a Get, which may outlive that call. If a low-level loader panics, or calls runtime.Goexit, so does the
-// goroutine of its owner.
-func (p *readPath) loadInBackground(ctx context.Context, l *sharedLoad, load base.Loader) {
+// loadInBackground runs the load of a typed cache's Get, which abandons the loader when its context ends. A panic goes on in the
+// goroutine of that Get.
+func (p *readPath) loadInBackground(l *sharedLoad, load base.Loader) {
 	base.GrowStack()
+	l.abandonable = true
+	ctx, cancel := context.WithCancel(l.owner.ctx) // as in loadInCaller
 	outs := make([]outcome, 1)
 	defer func() {
 		if cause := recover(); cause != nil {
-			outs[0] = outcome{own: true, exited: true, panicked: cause}
+			outs[0] = outcome{own: true, panicked: cause}
 			p.o.Logger.Error("leasecache: a loader panicked", "key", warning.WithoutID(l.owner.key), "panic", cause, "stack", string(debug.Stack()))
-		} else if outs[0].exited && l.abandonable {
+		} else if outs[0].exited {
 			outs[0] = outcome{err: typed.ErrGoexit}
 		}
-		l.cancel()
+		cancel()
 		if !l.abandoned {
 			p.shared.finish(l, &outs[0])
 		}
 	}()
-	p.loadAndFill(ctx, []*sharedLoad{l}, outs, load)
+	p.loadAndFill(loadContext{ctx, &p.shared, l}, []*sharedLoad{l}, outs, load)
 }
 
-// loadInCaller runs loads with the caller's goroutine and context.
-func (k *call) loadInCaller(loads ...*sharedLoad) {
+// loadInCaller runs loads with the caller's goroutine, and a context that is made from the caller's.
+func (k *call) loadInCaller(ctx context.Context, loads ...*sharedLoad) {
 	outs := make([]outcome, len(loads))
 	defer func() {
 		for i, l := range loads {
-			if outs[i].err != nil { // unlike Get, GetMulti does not say whether a negative entry was stored
+			if outs[i].err != nil && !k.isGet { // unlike Get, GetMulti does not say whether a negative entry was stored
 				outs[i].v = Value{}
 			}
 			k.path.shared.finish(l, &outs[i])
 		}
 	}()
-	ctx := k.ctx
-	if loads[0].owner.endsLoad { // a context that serves the next request is no longer done, and an abandoned loader may still read with it
+	if loads[0].owner.abandonsLoader { // a context that serves the next request is no longer done, and an abandoned loader may still read with it
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
@@ -67,7 +68,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	scope.Of(ctx).AwaitCleanup()
 	var own *scope.Scope
 	defer func() { own.AwaitCleanup() }()
-	ends := endings{path: p, kind: loads[0].owner.kind}
+	ends := endings{path: p, kind: loads[0].owner.kind, needsRule: loads[0].owner.needsRule}
 	usedReplica := false
 	for i := range outs {
 		outs[i] = outcome{own: true, exited: true}
@@ -118,7 +119,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 		uncached = own.Loader().Uncached()
 		took = loadTime(loads[0].began, len(loads))
 	}
-	if loads[0].owner.endsLoad && ctx.Err() != nil { // the owner may be an abandoned loader, whose request has already returned
+	if loads[0].owner.abandonsLoader && ctx.Err() != nil { // the owner may be an abandoned loader, whose request has already returned
 		results, err = nil, ctx.Err()
 	}
 	for i, l := range loads {

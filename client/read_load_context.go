@@ -8,26 +8,16 @@ import (
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
-// loadContext is the context of a shared load. It has the values of the owner's context, and ends
-// when all readers have left, or with the owner's context if the owner has reader.endsLoad.
+// loadContext is the context of a shared load. It has the values of the owner's context, and ends with that.
 type loadContext struct {
 	context.Context
 	s *sharedReads
 	l *sharedLoad
 }
 
-func (s *sharedReads) newContext(l *sharedLoad) context.Context {
-	parent := l.owner.ctx
-	if !l.owner.endsLoad {
-		parent = context.WithoutCancel(parent)
-	}
-	ctx, cancel := context.WithCancel(parent)
-	l.cancel = cancel
-	return loadContext{Context: ctx, s: s, l: l}
-}
-
 // Deadline returns the last deadline of the readers, or none if one of them has none. It is for
-// loaders that pass it on, and has no timer.
+// loaders that pass it on, and has no timer. With the owner's deadline, such a loader could fail just before the owner leaves, and the
+// other readers would get that error.
 func (x loadContext) Deadline() (last time.Time, ok bool) {
 	for _, ctx := range x.s.appendWaiting(make([]context.Context, 0, 4), x.l) {
 		d, has := ctx.Deadline()
@@ -59,7 +49,7 @@ func (s *sharedReads) appendWaiting(list []context.Context, l *sharedLoad) []con
 // loaderOf describes a call of the loader for some of the loads that it has begun with. Their leases are final.
 func (p *readPath) loaderOf(loads, all []*sharedLoad) *scope.Loader {
 	return &scope.Loader{
-		Client: p, Keys: loadedKeys(all), Unshare: func() { p.shared.unshare(all) },
+		Client: p, Keys: loadedKeys(all), Unshare: func() { p.shared.unshare(all) }, MayBeAbandoned: all[0].owner.abandonsLoader,
 		AllowsReplica: p.allowsReplica(loads), Logger: p.o.Logger, Counts: &p.stats.places, FenceWait: &p.stats.fenceWait,
 	}
 }

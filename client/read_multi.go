@@ -89,7 +89,7 @@ func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Load
 		loads := m.next(mayAsk)
 		switch {
 		case len(loads) > 0:
-			m.loadInCaller(loads...)
+			m.loadInCaller(m.ctx, loads...)
 		case len(m.replied) > 0:
 		case len(m.readers) == 0:
 			if m.err != nil {

@@ -24,13 +24,11 @@ import (
 // INVARIANT: a reader never waits while it holds a load that it has not begun. Two calls of
 // GetMulti could otherwise wait for each other.
 //
-// INVARIANT: a load for a tenant ends before the call that has begun it returns, and its other readers then load again.
+// INVARIANT: a load ends before the call that has begun it returns, and its other readers then load again.
 // The loader has the values of that call's context, which a framework may give to the next request:
 //
 //	1: Ann's Get begins a load, and Bob's joins it. 2: Ann times out, and her handler returns. 3: a request of another tenant
 //	gets her context. 4: a hook of the pool finds that tenant there, and the load fills Ann's key with its row.
-//
-// Other loads go on for their remaining readers, because a crowd of impatient callers would otherwise keep restarting a slow one.
 type sharedReads struct {
 	path *readPath
 
@@ -81,7 +79,8 @@ type reader struct {
 	direct         bool          // its request takes no lease; see admission.Meter.Direct
 	hurried        bool          // at until, it also leaves the load of another reader
 	hasFixedLoader bool          // see hook.Read
-	endsLoad       bool          // a load that it has begun ends with its context
+	abandonsLoader bool          // see hook.Read
+	needsRule      bool          // see hook.Read
 	staysUntil     time.Time     // its likely departure, if it may be the heir of a lease; otherwise zero
 	fillsAhead     bool          // it need not wait for the reply to its fill
 	hit            *LeaseResult  // the result if it cannot load, or nil
@@ -99,10 +98,9 @@ type reader struct {
 
 // sharedLoad is one call of a loader.
 type sharedLoad struct {
-	owner  *reader            // the reader that brought the loader
-	lease  *Lease             // nil if the value must not be filled; used by the owner only
-	token  uint64             // of the lease, for other goroutines; 0 is none
-	cancel context.CancelFunc // ends the loader's context; nil if that is the owner's own
+	owner *reader // the reader that brought the loader
+	lease *Lease  // nil if the value must not be filled; used by the owner only
+	token uint64  // of the lease, for other goroutines; 0 is none
 
 	withoutCache bool // the owner could not ask the cache; used by the owner only
 
@@ -291,13 +289,10 @@ func (l *sharedLoad) join(r *reader) {
 	l.readers++
 }
 
-// leave undoes join. The load is cancelled with its last reader.
+// leave undoes join.
 func (l *sharedLoad) leave() {
 	l.readers--
 	l.over = l.readers == 0
-	if l.over && l.cancel != nil {
-		l.cancel()
-	}
 }
 
 // begun is called right before the loader: readers that come later do not join.
@@ -388,7 +383,7 @@ func (s *sharedReads) leave(r *reader) bool {
 	}
 	if l := r.load; l != nil {
 		l.leave()
-		if r == l.owner && (l.over || r.endsLoad) {
+		if r == l.owner {
 			return false
 		}
 	}

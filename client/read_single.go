@@ -29,6 +29,7 @@ var singles = sync.Pool{New: func() any { return &single{reader: new(reader)} }}
 func (p *readPath) newSingle(ctx context.Context, key string, loader base.Loader, o *getOptions, came time.Time) *single {
 	k := singles.Get().(*single)
 	k.init(ctx, p, loader, o, came)
+	k.isGet = o.typed == nil || !o.typed.InCaller
 	k.begin(k.reader, key)
 	return k
 }
@@ -88,12 +89,14 @@ func (k *call) await(r *reader) {
 			return
 		}
 		switch {
-		case own != nil && k.o.typed != nil && k.o.typed.InCaller:
-			k.loadInCaller(own)
+		case own != nil && k.o.typed == nil:
+			k.loadInCaller(loadContext{k.ctx, &p.shared, own}, own)
+			continue
+		case own != nil && k.o.typed.InCaller:
+			k.loadInCaller(k.ctx, own)
 			continue
 		case own != nil:
-			own.abandonable = k.o.typed != nil
-			go p.loadInBackground(p.shared.newContext(own), own, k.loaderFor(own))
+			go p.loadInBackground(own, k.loaderFor(own))
 		case late == nil:
 			late = time.After(time.Until(r.until))
 		}

@@ -333,61 +333,32 @@ func TestLoaderThatDoesNotReturn(t *testing.T) {
 
 type name struct{}
 
-// TestReaderThatLeavesDoesNotEndTheLoad of the others. When the last one has left, the loader's context ends.
-func TestReaderThatLeavesDoesNotEndTheLoad(t *testing.T) {
-	for _, allLeave := range []bool{false, true} {
-		t.Run(fmt.Sprint("all=", allLeave), func(t *testing.T) {
-			c := testnode.Start(t).Client(t, patient)
-			last := time.Now().Add(time.Hour)
-			var mu sync.Mutex
-			cancels := make(map[int]context.CancelFunc)
-			left := make(chan int, 10)
-			load := func(ctx context.Context, _ string) (client.Value, error) {
-				mu.Lock()
-				defer mu.Unlock()
-				if end, ok := ctx.Deadline(); !ok || !end.Equal(last) {
-					t.Error("the deadline is not that of the last reader", end, ok)
-				}
-				owner := ctx.Value(name{}).(int)
-				cancels[owner]()
-				if id := <-left; id != owner {
-					t.Error(id, "left instead of", owner)
-				}
-				if ctx.Err() != nil {
-					t.Error("the load has ended with its first reader")
-				}
-				if !allLeave {
-					return client.Value{Data: []byte("v")}, nil
-				}
-				for id, cancel := range cancels {
-					if cancel(); id != owner {
-						<-left
-					}
-				}
-				<-ctx.Done()
-				return client.Value{}, ctx.Err()
-			}
-			var served, ids atomic.Int32
-			together(t, c, 10, func() {
-				id := int(ids.Add(1))
-				ctx, cancel := context.WithDeadline(context.WithValue(context.Background(), name{}, id), last.Add(time.Duration(id-10)*time.Minute))
-				defer cancel()
-				mu.Lock()
-				cancels[id] = cancel
-				mu.Unlock()
-				v, err := c.Get(ctx, "k", load)
-				if err == nil && string(v.Data) == "v" {
-					served.Add(1)
-					return
-				}
-				if !errors.Is(err, context.Canceled) {
-					t.Error(err)
-				}
-				left <- id
-			})
-			require.Equal(t, map[bool]int32{false: 9, true: 0}[allLeave], served.Load())
-		})
+func TestALoadEndsWithItsOwnerAndTheOthersLoadAgain(t *testing.T) {
+	c := testnode.Start(t).Client(t, patient)
+	last := time.Now().Add(time.Hour)
+	var loads, served, cancelled, ids atomic.Int32
+	load := func(ctx context.Context, _ string) (client.Value, error) {
+		if loads.Add(1) > 1 {
+			return client.Value{Data: []byte("v")}, nil
+		}
+		if end, ok := ctx.Deadline(); !ok || !end.Equal(last) {
+			t.Error("the deadline is not that of the last reader", end, ok)
+		}
+		ctx.Value(name{}).(context.CancelFunc)()
+		<-ctx.Done()
+		return client.Value{}, ctx.Err()
 	}
+	together(t, c, 10, func() {
+		ctx, cancel := context.WithDeadline(context.Background(), last.Add(time.Duration(ids.Add(1)-10)*time.Minute))
+		defer cancel()
+		switch v, err := c.Get(context.WithValue(ctx, name{}, cancel), "k", load); {
+		case err == nil && string(v.Data) == "v":
+			served.Add(1)
+		case errors.Is(err, context.Canceled):
+			cancelled.Add(1)
+		}
+	})
+	require.Equal(t, []int32{2, 9, 1}, []int32{loads.Load(), served.Load(), cancelled.Load()})
 }
 
 // TestLoadsThatHang stop nobody for longer than MaxWait.

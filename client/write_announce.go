@@ -101,7 +101,6 @@ func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.keysDue = 
 //   - A transaction that commits independently needs its own Update, and a context without the outer transaction. Any inner
 //     Update commits by itself, and waits in vain for rows that the outer one has locked. After its commit, the outer function is
 //     not repeated, and each of its errors is an unknown outcome.
-//   - cache.ErrNotFound does not match sql.ErrNoRows, so translate it for callers that test for that.
 //
 // No loader may use the transaction. If one takes a value that the function has added to the context, its result is neither
 // cached nor shared. The client only lessens the harm of two other mistakes:

@@ -22,9 +22,12 @@
 // or when the cache lacks one; see [IgnoreParts]. To outdate values without a change of bytes, use [Generations]. A loader that asks
 // for its own value, also through other loaders, gets client.ErrInvalid.
 //
-// A Get whose context ends returns at once. Its loader may continue, so it must not use anything that the caller closes
-// after Get, and must choose its row only by the id and [TenantOf]. When the last caller of a load has left, its result is
-// dropped, even if the loader uses context.WithoutCancel. Callers that have come after its beginning do not keep it going.
+// A Get whose context ends returns at once, and its load ends too. The loader may continue, so it must not use anything that the
+// caller closes after Get. Its result is dropped, even if it uses context.WithoutCancel.
+//
+// The calls that have shared such a load begin another one. The key's lease goes to the Get that is likely to wait longest: one that
+// has outwaited an earlier loader, or else has the latest deadline. So a patient job can fill a key whose load is too slow for its
+// other readers. That fails if a crowd of GetMany takes the lease, or if the job has waited for client.Options.MaxWait.
 //
 // A panic of a loader becomes an error that wraps [ErrPanic] and includes the stack. Custom codecs (see [Codec]) run in
 // a goroutine, so that Get can be cancelled; that costs one goroutine for each hit. JSON and gob decode in the caller's

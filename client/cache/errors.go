@@ -10,7 +10,8 @@ import (
 // Errors for errors.Is, beside those of package client. client.ErrInvalid also means that an id has no key, or that an
 // option of New is wrong.
 var (
-	// ErrNotFound means that there is no such row. It is client.ErrNotFound.
+	// ErrNotFound means that there is no such row. It is client.ErrNotFound, so errors.Is also takes it for sql.ErrNoRows and
+	// pgx.ErrNoRows.
 	ErrNotFound = client.ErrNotFound
 
 	// ErrCodec means that a loaded value cannot be encoded, or cannot be decoded again. Unless the codec has

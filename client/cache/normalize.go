@@ -12,9 +12,12 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
-// time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key, and an id with
-// a UUID in capitals or a time outside of UTC is not cached].
+// Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a login or a UUID in a string, or
+// time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id.
+//
+// Without it, each spelling has its own key, and a write also names its id in lower case and without trailing spaces. These values
+// are then not cached: those of an id with a UUID in capitals or a time outside of UTC, and those that have the text of their id
+// only in another case, unless the id is in lower case. If case matters in your ids, strings.Clone turns all that off.
 //
 // A running service needs two deploys for it. In the first, let all writers also name the normalized ids, with Also and in
 // Invalidate, and not by Key. In the second, add the option. Then call Flush. A follower names ids as the database stores them,
@@ -89,9 +92,19 @@ func (c *Cache[K, V]) isUnusual(id K) bool {
 // spellingsOf returns the ids of a name, and their usual spellings.
 func (u *update) spellingsOf(n *name) (ids []string, err error) {
 	ids = slices.Clip(n.ids)
+	if n.use.normalized.Load() {
+		return ids, nil
+	}
+	lowerID := n.use.lowerID.Load()
 	for _, id := range n.ids {
-		if other := usual(id); other != id && !n.use.normalized.Load() {
-			ids, err = append(ids, other), u.warn(warning.IDSpelling, n, errUnusual)
+		if other := usual(id); other != id {
+			id, ids, err = other, append(ids, other), u.warn(warning.IDSpelling, n, errUnusual)
+		}
+		if lowerID == nil {
+			continue
+		}
+		if lower, changed := (*lowerID)(id); changed != nil {
+			ids = append(ids, lower)
 		}
 	}
 	return ids, err

@@ -2,6 +2,7 @@ package cache_test
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -64,4 +65,65 @@ func TestNormalizeOfAnotherType(t *testing.T) {
 	_, err := cache.New(nil, "n", constant(1), cache.Normalize(strings.ToLower)).Get(testCtx(t), 1)
 	require.ErrorIs(t, err, client.ErrInvalid)
 	require.ErrorContains(t, err, "func(int) int")
+}
+
+// 1 A reader asks for Ann, and the database finds ann. 2 A writer updates ann. 3 The reader gets the old row.
+func TestSchedule_A27_ARowIsReadInAnotherCase(t *testing.T) {
+	type login struct {
+		Site  netip.Addr
+		Empty struct{}
+		Names [2]string
+		At    time.Time
+	}
+	type account struct {
+		Login any
+		Role  int
+	}
+	at := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+	t.Run("text", func(t *testing.T) {
+		testCases(t, func(s string) string { return s }, func(name string, role int) account { return account{name, role} })
+	})
+	t.Run("fields, and a list", func(t *testing.T) {
+		testCases(t, func(s string) login { return login{Site: netip.IPv6Loopback(), Names: [2]string{"a,b", s}, At: at} },
+			func(name string, role int) []map[string]*account {
+				return []map[string]*account{{"first": {name, role}}}
+			})
+	})
+}
+
+func testCases[K comparable, V any](t *testing.T, idOf func(name string) K, valueOf func(name string, role int) V) {
+	n, ctx := testnode.Start(t), testCtx(t)
+	for kind, stored := range map[string]string{"low": "åsa, b", "mixed": "Åsa, B"} {
+		c, role := connect(t, n), 0
+		accounts := cache.New(c, kind, func(context.Context, K) (V, error) { return valueOf(stored, role), nil })
+		write := func(context.Context, client.Intents) error { role++; return nil }
+		isCached := map[string]bool{"åsa, b": true, "ÅSA, B": false, "åsa, b ": false, "Åsa, B": false}
+		isCached[stored] = true
+		for range 2 {
+			for typed, want := range isCached {
+				require.Equal(t, valueOf(stored, role), get(t, accounts, idOf(typed)), typed)
+				require.Equal(t, want, peek(t, c, accounts.Key(idOf(typed))).Status == client.Hit, typed)
+			}
+			require.NoError(t, accounts.Update(ctx, idOf(stored), write))
+		}
+		get(t, accounts, idOf("åsa, b"))
+		require.NoError(t, c.Update(ctx, []string{accounts.Key(idOf("ÅSA, B  "))}, write))
+		require.Equal(t, valueOf(stored, role), get(t, accounts, idOf("åsa, b")))
+		require.Positive(t, c.Stats().Warnings["id spelling"])
+	}
+}
+
+func TestIDsWhoseCaseMattersKeepTheirHits(t *testing.T) {
+	n, ctx := testnode.Start(t), testCtx(t)
+	c := strict(t, n)
+	withOwnID := func(_ context.Context, code string) ([]string, error) { return []string{"K7AB", code}, nil }
+	withoutID := func(context.Context, string) ([]string, error) { return []string{"K7AB"}, nil }
+	codes, exact := cache.New(c, "code", withOwnID), cache.New(c, "exact", withoutID, cache.Normalize(strings.Clone))
+	for from, ids := range map[*cache.Cache[string, []string]][]string{codes: {"k7Ab"}, exact: {"k7Ab", "k7ab"}} {
+		for _, id := range ids {
+			get(t, from, id)
+			require.NoError(t, from.Invalidate(ctx, "k7aB"))
+			require.Equal(t, client.Hit, peek(t, c, from.Key(id)).Status)
+		}
+	}
 }

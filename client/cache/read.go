@@ -44,6 +44,9 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 			return none, err
 		}
 	}
+	if err := c.guardNullable(ctx, &r.Read); err != nil {
+		return none, err
+	}
 	r.Refresh = c.refresh()
 	r.WantsCopies = wantsCopy
 	r.Class = throttle.Usual
@@ -121,6 +124,9 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	} else {
 		r.Class = throttle.Usual
 	}
+	if err := c.guardNullable(ctx, &r.Read); err != nil {
+		return found, err
+	}
 	hook.Of(c.client).Read(ctx, &r.Read)
 	for _, key := range unwanted {
 		delete(r.Copies, key)
@@ -145,7 +151,7 @@ type reading[K comparable, V any] struct {
 	c        *Cache[K, V]
 	ids      []K          // for each key
 	decoded  []decoded[V] // likewise
-	isReused bool         // its context will serve another request
+	isReused bool         // its context will serve another request, so CheckFreshness cannot use it later
 
 	// The memory of Get.
 	key    [1]string
@@ -161,9 +167,8 @@ func (c *Cache[K, V]) beginReading(ctx context.Context) *reading[K, V] {
 		r = new(reading[K, V])
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
-	r.Payoff, r.HasFixedLoader = c.use.payoff, true
+	r.Payoff, r.HasFixedLoader, r.AbandonsLoader = c.use.payoff, true, true
 	r.isReused = ctx.Value(ginKey) != nil
-	r.EndsLoad = c.keys.Tenant != "" || r.isReused
 	return r
 }
 

@@ -79,13 +79,13 @@ const shortWait = 10 * time.Millisecond
 
 // A24: 1 Ann's Get begins a load, and Bob's joins it. 2 Ann times out, and her handler returns. 3 A request of another tenant gets
 // her context. 4 The loader finds that tenant there, and Bob gets its row.
-func TestSchedule_A24_ALoadForATenantEndsWithItsCaller(t *testing.T) {
+func TestSchedule_A24_ALoadEndsWithItsCaller(t *testing.T) {
 	for name, read := range readsOfOne {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				server := clienttest.Start(t)
 				c := server.Client(client.Options{MaxWait: shortWait})
-				acme := cache.New(c, "owner", afterSecond(tenantOfRequest)).Tenant("acme")
+				acme := cache.New(c, "owner", afterSecond(tenantOfRequest))
 				ann := func() {
 					began := time.Now()
 					ctx := new(pooledContext).serve(t, "acme", 100*time.Millisecond)
@@ -107,28 +107,50 @@ func TestSchedule_A24_ALoadForATenantEndsWithItsCaller(t *testing.T) {
 	}
 }
 
-// The same without a tenant of the cache, for a context that is made from gin's.
-func TestSchedule_A24_ALoadUnderGinsContextEndsWithItsCaller(t *testing.T) {
-	fromGin := func(c *pooledContext) context.Context {
-		//lint:ignore SA1029 gin's key is such a string
-		return context.WithValue(c, "_gin-gonic/gin/contextkey", c)
-	}
+// The same for the low-level Get, which waits for its loader.
+func TestSchedule_A24_ALowLevelLoadEndsBeforeItsCaller(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := clienttest.Start(t)
-		owners := cache.New(server.Client(client.Options{MaxWait: shortWait}), "owner", afterSecond(tenantOfRequest))
-		ann := func() {
-			ctx := new(pooledContext).serve(t, "acme", 100*time.Millisecond)
-			_, err := owners.Get(fromGin(ctx), 1)
-			ctx.serve(t, "globex", time.Hour)
-			assert.ErrorIs(t, err, context.DeadlineExceeded)
+		c := server.Client(client.Options{MaxWait: shortWait})
+		read := func(limit time.Duration) func() {
+			return func() {
+				ctx := new(pooledContext).serve(t, "acme", limit)
+				owner, err := c.Get(ctx, "owner", lowLevel(afterSecond(tenantOfRequest)))
+				ctx.serve(t, "globex", time.Hour)
+				assert.NoError(t, err)
+				assert.Equal(t, "acme", string(owner.Data))
+			}
 		}
-		bob := func() {
-			owner, err := owners.Get(fromGin(new(pooledContext).serve(t, "acme", time.Hour)), 1)
-			assert.NoError(t, err)
-			assert.Equal(t, "acme", owner)
-		}
-		shareLoad(t, server, owners.Key(1), ann, bob)
-		bob()
+		shareLoad(t, server, "owner", read(100*time.Millisecond), read(time.Hour))
+		require.EqualValues(t, 1, c.Stats().Loads, "a late result counts")
+
+		read(100 * time.Millisecond)()
+		synctest.Wait()
+		require.Equal(t, "acme", string(peek(t, c, "owner").Value))
+	})
+}
+
+func lowLevel(load func(context.Context, int) (string, error)) client.Loader {
+	return func(ctx context.Context, _ string) (client.Value, error) {
+		text, err := load(ctx, 1)
+		return client.Value{Data: []byte(text)}, err
+	}
+}
+
+// The same for a low-level Get inside a loader, for which nobody waits.
+func TestSchedule_A24_AnAbandonedLoaderFillsNoLowLevelKey(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := clienttest.New(t)
+		pages := cache.New(c, "page", func(ctx context.Context, _ int) ([]byte, error) {
+			owner, err := c.Get(ctx, "owner", lowLevel(afterSecond(tenantOfRequest)))
+			return owner.Data, err
+		})
+		ctx := new(pooledContext).serve(t, "acme", 100*time.Millisecond)
+		_, err := pages.Get(ctx, 1)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		ctx.serve(t, "globex", time.Hour)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, client.Empty, peek(t, c, "owner").Status)
 	})
 }
 
@@ -200,23 +222,7 @@ func TestSchedule_A24_AnAbandonedLoaderFillsNoPart(t *testing.T) {
 	}
 }
 
-func TestALoadWithoutATenantOutlivesItsCaller(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		server := clienttest.Start(t)
-		c := server.Client(client.Options{MaxWait: shortWait})
-		values := cache.New(c, "value", afterSecond(constant("v")))
-		shareLoad(t, server, values.Key(1), func() {
-			_, err := values.Get(new(pooledContext).serve(t, "", 100*time.Millisecond), 1)
-			assert.ErrorIs(t, err, context.DeadlineExceeded)
-		}, func() {
-			_, err := values.Get(t.Context(), 1)
-			assert.NoError(t, err)
-		})
-		require.EqualValues(t, 1, c.Stats().Loads)
-	})
-}
-
-func TestALoadForATenantOutlivesOtherCallers(t *testing.T) {
+func TestALoadOutlivesOtherCallers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := clienttest.Start(t)
 		c := server.Client(client.Options{MaxWait: shortWait})

@@ -15,12 +15,6 @@ import (
 
 // Tenant returns the cache of one tenant, which has its own keys and tags. Loaders and write functions get the tenant's
 // name from TenantOf.
-//
-// A load for a tenant ends with the call that has begun it, because a framework may give that call's context to another tenant's
-// request. The calls that have shared the load then begin another one. The key's lease goes to the Get that is likely to wait
-// longest: one that has outwaited an earlier loader, or else has the latest deadline. So a patient job can fill a key whose load
-// is too slow for its other readers. That fails if a crowd of GetMany takes the lease, or if the job has waited for
-// client.Options.MaxWait.
 func (c *Cache[K, V]) Tenant(name string) *Cache[K, V] {
 	own := *c
 	if own.err == nil {
@@ -105,6 +99,8 @@ type kindUse struct {
 	payoff *admission.Kind
 
 	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
+
+	lowerID atomic.Pointer[func(id string) (string, []string)] // see typed.Keys.LowerID; nil if the ids have no text
 }
 
 func (k *kindUse) noteRead(tenant string) {

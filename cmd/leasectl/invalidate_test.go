@@ -19,4 +19,12 @@ func TestInvalidateSaysWhatItDropped(t *testing.T) {
 	require.Regexp(t, `none was cached\n.* as "list:art%20supplies"`, invalidate("list:art supplies"))
 	require.Regexp(t, `dropped\n$`, invalidate("list:art%20supplies"))
 	require.Regexp(t, `none was cached\n$`, invalidate("list:art%20supplies"))
+
+	const asInPsql = "account:0b9f6a3e-52c1-4d7e-8a40-c3d2e1f0ab17"
+	for _, key := range []string{"account:0b9f6a3e52c14d7e8a40c3d2e1f0ab17", "account:0b9f6a3e52c14d7e8a40c3d2e1f0ab17,true"} {
+		require.Regexp(t, `none was cached\n$`, invalidate(asInPsql))
+		require.Equal(t, "STORED", w.send("set "+key+" 0 0 1\r\nx"))
+		require.Contains(t, invalidate(asInPsql), `The key "`+key+`" has a value`)
+		require.Regexp(t, `dropped\n$`, invalidate(key))
+	}
 }

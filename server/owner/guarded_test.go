@@ -34,23 +34,17 @@ func TestSchedule_R40_ARestartKeepsOnlyGuardedValues(t *testing.T) {
 		}
 		fill("on-disk:1", typed)
 		n.Evict()
-		guarded := []string{"typed:1", "product:1", "sql:public.product:", reserved.AnnouncementKey, reserved.DatabaseKey}
-		fill(guarded[0], typed)
-		for _, key := range guarded[1:] {
+		guarded := []string{"product:1", "sql:public.product:", reserved.AnnouncementKey, reserved.DatabaseKey}
+		fill("typed:1", typed) // its program may stop together with the node
+		for _, key := range guarded {
 			fill(key, 0)
 		}
-		others := []string{"on-disk:1", "filled:1", "session:ann", "product:1:views", "flagged:1", "flagged:earlier"}
+		others := []string{"on-disk:1", "typed:1", "filled:1", "session:ann", "product:1:views"}
 		fill("filled:1", 0)
 		n.Set("session:ann", "v")
 		n.Set("product:1:views", "v")
-		setFlagged := func(key []byte) {
-			_, err := n.Put(n.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte("v"), Flags: typed})
-			require.NoError(t, err)
-		}
-		setFlagged([]byte("flagged:earlier"))
-		n = ownerlab.Start(t, ownerlab.Options{Dir: dir, Saved: n.StopCleanly()}).Serve(n.Epoch+1, nil) // as a move, this keeps all
-		require.Equal(t, "v", n.Value("flagged:earlier"))
-		setFlagged([]byte("flagged:1"))
+		n = ownerlab.Start(t, ownerlab.Options{Dir: dir, Saved: n.StopCleanly()}).Serve(n.Epoch+1, nil) // as with --warm-restart
+		require.Equal(t, "v", n.Value("typed:1"))
 
 		for restart := range 2 {
 			n.Rules = productRules{}

@@ -21,8 +21,8 @@ import (
 // rows, and records. Any beginning of the list is valid by itself. The indexes are saved, and not rebuilt from the rows, which
 // include void ones.
 //
-// The records of guarded values come first, and an empty frame ends them. A value is guarded if an invalidation that fails during the
-// stop is repeated. Most writers ignore such a failure, because memcached comes back empty:
+// The records of guarded values come first, and an empty frame ends them. A value is guarded if a follower makes up for the
+// invalidations that fail during the stop. Most writers ignore such a failure, because memcached comes back empty:
 //
 //	1 The node stops and saves the value of k. 2 A writer changes the row, and its delete fails. 3 The node serves the old value.
 
@@ -96,7 +96,7 @@ func (w *Owner) Save(ctx context.Context, rules Rules, write func(frame []byte) 
 					return true
 				}
 				s := w.shardOf(shard.Hash(key))
-				if isGuarded(key, &it, rules) != guarded {
+				if isGuarded(key, rules) != guarded {
 					return true
 				}
 				if r, ok := w.export(s, key, &it); ok {
@@ -133,11 +133,9 @@ type Rules interface {
 	Follows(key []byte) bool // the key has a followed prefix
 }
 
-// isGuarded reports whether a follower or a Go client invalidates a value after a stop, or whether such values depend on it.
-func isGuarded(key []byte, stored *memory.Item, rules Rules) bool {
-	if it := fromMemory(stored); it.Flags&reserved.CacheFlags != 0 && !it.Plain() {
-		return true
-	}
+// isGuarded reports whether a follower invalidates a value after a stop, or whether such values depend on it. A client that repeats its
+// failed invalidations does not count, because its program may stop together with the node.
+func isGuarded(key []byte, rules Rules) bool {
 	return reserved.NamesDatabase(string(key)) || rules.Follows(key) && (reserved.IsInternal(key) || rules.Covers(key))
 }
 

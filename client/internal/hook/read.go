@@ -30,10 +30,13 @@ type Read struct {
 	// OnlyHit ends a miss with ErrMiss, and leaves it to the caller to count that. It needs one key, and the plan admission.Peek.
 	OnlyHit bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
-	// Otherwise the client abandons the loader when no reader is left.
+	// Otherwise the client abandons the loader when the read that has begun it ends.
 	InCaller bool
-	// EndsLoad ends a load when the read that has begun it ends, even if other readers wait for it.
-	EndsLoad bool
+	// AbandonsLoader means that the program's loader may still run after the read has ended. Its context then stays ended, and its
+	// result is dropped.
+	AbandonsLoader bool
+	// NeedsRule lets the keys be filled only if a rule of a follower covers them.
+	NeedsRule bool
 	// HasFixedLoader means that only the key chooses the loader, so a loader that asks for its own key would never end.
 	HasFixedLoader bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.

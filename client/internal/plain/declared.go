@@ -3,6 +3,7 @@ package plain
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -51,6 +52,17 @@ func (t *Transport) awaitMap(ctx context.Context, key string) error {
 			return fmt.Errorf("%w; then: %w", err, ctx.Err())
 		}
 	}
+}
+
+// IsFollowed reports whether a follower invalidates some keys with a prefix. It goes by the last map, and asks for the first one.
+func (t *Transport) IsFollowed(ctx context.Context, prefix string) (is, isCertain bool) {
+	if t.Router.LastMap() == nil && t.reread.do(ctx, t.Router) != nil {
+		return false, false
+	}
+	prefix = string(t.Namespace) + prefix
+	return slices.ContainsFunc(t.Router.LastMap().Followed, func(followed string) bool {
+		return strings.HasPrefix(prefix, followed) || strings.HasPrefix(followed, prefix)
+	}), true
 }
 
 // rereadEvery is how long callers share the result of a request for the map, so that refused writes do not each send one.

@@ -79,7 +79,7 @@ func (m *memory) requireCached(key, value string) {
 	require.Equal(m.t, value, string(found.Value), key)
 }
 
-// leaveSharedLoad lets a read begin a slow load and time out, while a second one waits for that load.
+// leaveSharedLoad lets a read begin a slow load and time out, while a second one waits for that load, and then runs its own.
 func (m *memory) leaveSharedLoad(read func(ctx context.Context, text func(string) string) error) {
 	m.server.SetFaults(clienttest.Faults{Delay: 2 * time.Millisecond})
 	defer m.server.SetFaults(clienttest.Faults{})
@@ -92,7 +92,7 @@ func (m *memory) leaveSharedLoad(read func(ctx context.Context, text func(string
 	assert.ErrorIs(m.t, read(m.hurried(), m.lend), context.DeadlineExceeded)
 	m.reuse()
 	second.Wait()
-	require.Equal(m.t, loads+1, m.c.Stats().Loads)
+	require.Equal(m.t, loads+2, m.c.Stats().Loads)
 }
 
 func options(m *memory) {
@@ -119,7 +119,9 @@ func options(m *memory) {
 func sharedLoad(m *memory) {
 	m.leaveSharedLoad(func(ctx context.Context, text func(string) string) error {
 		_, err := m.c.Get(ctx, text("key"), func(ctx context.Context, key string) (client.Value, error) {
-			slowly()
+			if slowly(); ctx.Err() != nil {
+				return client.Value{}, ctx.Err()
+			}
 			return echo(ctx, key)
 		})
 		return err

@@ -39,6 +39,8 @@ type Loader struct {
 	Keys    []string // in ascending order
 	Unshare func()   // keeps its result from other callers
 
+	// MayBeAbandoned means that the loader may go on after its caller has returned.
+	MayBeAbandoned bool
 	// AllowsReplica is false if a writer may have an intent on one of the keys.
 	AllowsReplica bool
 	Logger        *slog.Logger

@@ -3,6 +3,7 @@ package typed
 import (
 	"bytes"
 	"cmp"
+	"database/sql/driver"
 	"encoding"
 	"encoding/hex"
 	"fmt"
@@ -19,6 +20,7 @@ type part func(dst []byte, v reflect.Value) ([]byte, error)
 
 var (
 	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
+	valuer        = reflect.TypeFor[driver.Valuer]()
 	stringer      = reflect.TypeFor[fmt.Stringer]()
 )
 
@@ -28,18 +30,52 @@ func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind()
 type spelling struct {
 	follow bool           // as what they point to
 	within []reflect.Type // the pointers that lead here
-	loss   *error         // receives the first field that the text lacks
+	found  *idFields      // receives what the parts show
+}
+
+// idFields describes the fields in the text of an id.
+type idFields struct {
+	isText []bool // for each of them: it is a string
+
+	// Loss names a field of the ids that the keys lack, or is nil. Such keys keep their spelling all the same:
+	//
+	//	1: a deploy changes a key. 2: a new instance invalidates the new key. 3: an old instance still reads the old one.
+	Loss error
+	// Nullable names a type such as pgtype.Text among the fields, or is nil. The keys also spell its field Valid, so no rule of a
+	// follower names them. For the same reason as with Loss, they keep that spelling.
+	Nullable error
+	// HasNullableUUID is for pgtype.UUID, whose spelling the rules know.
+	HasNullableUUID bool
+}
+
+// leaf notes a field that has no further ones.
+func (s spelling) leaf(isText bool, p part) (part, error) {
+	s.found.isText = append(s.found.isText, isText)
+	return p, nil
+}
+
+// noteNullable takes a struct whose fields are spelled.
+func (s spelling) noteNullable(t reflect.Type) {
+	valid, hasValid := t.FieldByName("Valid")
+	if !hasValid || len(valid.Index) > 1 || valid.Type.Kind() != reflect.Bool || !reflect.PointerTo(t).Implements(valuer) {
+		return
+	}
+	if t.NumField() == 2 && t.Field(0).Type == reflect.TypeFor[[16]byte]() {
+		s.found.HasNullableUUID = true
+	} else if s.found.Nullable == nil {
+		s.found.Nullable = fmt.Errorf("its id has a %v", t)
+	}
 }
 
 // idPart returns the part for a whole id. It follows pointers only if String methods do not cover them, because those
 // spellings are a stored format.
-func idPart(t reflect.Type) (p part, loss, err error) {
-	p, err = spelling{loss: &loss}.partOf(t, true, "")
+func idPart(t reflect.Type) (p part, found idFields, err error) {
+	p, err = spelling{found: &found}.partOf(t, true, "")
 	if err != nil && t.Kind() != reflect.Pointer {
-		loss = nil
-		p, err = spelling{follow: true, loss: &loss}.partOf(t, true, "")
+		found = idFields{}
+		p, err = spelling{follow: true, found: &found}.partOf(t, true, "")
 	}
-	return p, loss, err
+	return p, found, err
 }
 
 func marshalText(t reflect.Type) (reflect.Method, bool)  { return t.MethodByName("MarshalText") }
@@ -80,31 +116,35 @@ func (s spelling) partOf(t reflect.Type, exported bool, separator string) (part,
 	case kind == reflect.Interface:
 		return nil, fmt.Errorf("%v may hold values of several types", t)
 	case kind == reflect.String:
-		return func(dst []byte, v reflect.Value) ([]byte, error) {
+		return s.leaf(true, func(dst []byte, v reflect.Value) ([]byte, error) {
 			return keyformat.Escape(dst, v.String(), separator), nil
-		}, nil
+		})
 	case exported && t.Implements(textMarshaler):
-		*s.loss = cmp.Or(*s.loss, lostField(t, marshalText))
-		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
+		s.found.Loss = cmp.Or(s.found.Loss, lostField(t, marshalText))
+		return s.leaf(false, orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
 			return keyformat.Escape(dst, string(text), separator), err
-		}), nil
+		}))
 	case kind == reflect.Bool:
-		return func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendBool(dst, v.Bool()), nil }, nil
+		return s.leaf(false, func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendBool(dst, v.Bool()), nil })
 	case isInteger(t) && kind <= reflect.Int64:
-		return func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendInt(dst, v.Int(), 10), nil }, nil
+		return s.leaf(false, func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendInt(dst, v.Int(), 10), nil })
 	case isInteger(t):
-		return func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendUint(dst, v.Uint(), 10), nil }, nil
+		return s.leaf(false, func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendUint(dst, v.Uint(), 10), nil })
 	case kind == reflect.Array && t.Elem().Kind() == reflect.Uint8:
-		return appendBytes, nil
+		return s.leaf(false, appendBytes)
 	}
-	earlierLoss := *s.loss
+	earlier := *s.found
 	all, err := s.partsOf(t, exported)
-	if err != nil && exported && t.Implements(stringer) {
-		*s.loss = cmp.Or(earlierLoss, lostField(t, stringMethod))
-		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
+	switch {
+	case err != nil && exported && t.Implements(stringer):
+		*s.found = earlier
+		s.found.Loss = cmp.Or(earlier.Loss, lostField(t, stringMethod))
+		return s.leaf(false, orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			return keyformat.Escape(dst, v.Interface().(fmt.Stringer).String(), separator), nil
-		}), nil
+		}))
+	case err == nil && len(s.found.isText) == len(earlier.isText): // an empty struct is an empty field
+		return s.leaf(false, all)
 	}
 	return all, err
 }
@@ -123,15 +163,16 @@ func (s spelling) partsOf(t reflect.Type, exported bool) (part, error) {
 	var values func(v reflect.Value, i int) reflect.Value
 	switch t.Kind() {
 	case reflect.Array:
+		before := len(s.found.isText)
 		p, err := s.partOf(t.Elem(), exported, keyformat.FieldSeparator)
 		if err != nil {
 			return nil, err
 		}
-		for range t.Len() {
-			parts = append(parts, p)
-		}
+		parts = slices.Repeat([]part{p}, t.Len())
+		s.found.isText = append(s.found.isText[:before], slices.Repeat(s.found.isText[before:], t.Len())...)
 		values = reflect.Value.Index
 	case reflect.Struct:
+		s.noteNullable(t)
 		var fields []int
 		for i := range t.NumField() {
 			f := t.Field(i)

@@ -69,8 +69,8 @@ func TestWhichIDsLoseAField(t *testing.T) {
 			netip.Addr
 		}{}: false,
 	} {
-		_, loss, err := idPart(reflect.TypeOf(id))
+		_, found, err := idPart(reflect.TypeOf(id))
 		require.NoError(t, err, "%T", id)
-		require.Equal(t, loses, loss != nil, "%T: %v", id, loss)
+		require.Equal(t, loses, found.Loss != nil, "%T: %v", id, found.Loss)
 	}
 }

@@ -20,10 +20,7 @@ const maxKind = 64
 type Keys[K comparable] struct {
 	Kind   string // escaped
 	Tenant string
-	// Loss names a field of the ids that the keys lack, or is nil. Such keys keep their spelling all the same:
-	//
-	//	1: a deploy changes a key. 2: a new instance invalidates the new key. 3: an old instance still reads the old one.
-	Loss error
+	idFields
 
 	prefix string
 	part   part // of ids that are neither strings nor integers; nil for these
@@ -38,10 +35,11 @@ func NewKeys[K comparable](kind string) (Keys[K], error) {
 	k.prefix = keyformat.Prefix(k.Kind, "")
 	t := reflect.TypeFor[K]()
 	if t.Kind() == reflect.String || isInteger(t) && !t.Implements(textMarshaler) {
+		k.isText = []bool{t.Kind() == reflect.String}
 		return k, nil
 	}
 	var err error
-	if k.part, k.Loss, err = idPart(t); err != nil {
+	if k.part, k.idFields, err = idPart(t); err != nil {
 		return k, fmt.Errorf("%w: cannot make keys from the id type of kind %s: %w", conn.ErrInvalid, kind, err)
 	}
 	return k, nil
@@ -85,6 +83,9 @@ func (k *Keys[K]) AppendID(b []byte, id K) ([]byte, error) {
 	}
 	return b, nil
 }
+
+// Prefix returns the beginning of all these keys, except those of very long ids.
+func (k *Keys[K]) Prefix() string { return k.prefix }
 
 // Composite reports whether ids are neither strings nor integers, and so may have pointers.
 func (k *Keys[K]) Composite() bool { return k.part != nil }

@@ -56,6 +56,8 @@ var (
 		"write through Cache.Tenant, and name further values with Cache.Also"}
 	IDSpelling = &Cause{"id spelling", "an id has other spellings, whose writes would not reach its value, so that is not cached",
 		"pass cache.Normalize to cache.New"}
+	NullableID = &Cause{"nullable id", "no rule of a follower can name the key of an id with a nullable type, so its value is not cached",
+		"use the plain string, number or time as the id, such as the field String of a pgtype.Text"}
 	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so its value is not cached",
 		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/typed"
@@ -54,7 +53,7 @@ func (s *Source[K, V]) Load(ctx context.Context, ids []K) (map[K]V, error) {
 		switch {
 		case err == nil:
 			l.assign(part, rows)
-		case len(part) == 1 && (errors.Is(err, sql.ErrNoRows) || errors.Is(err, client.ErrNotFound)): // from scan
+		case len(part) == 1 && errors.Is(err, sql.ErrNoRows): // from scan
 		case len(ids) == 1 || !l.isOfSomeID(ctx, err):
 			return nil, err
 		case len(part) == 1:

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
@@ -51,7 +50,7 @@ func (c *Catalog) Check(ctx context.Context, attempt rules.Attempt, result error
 		return QueryError(ctx, tx, result)
 	}
 	result = ExplainPool(result)
-	cacheable := result == nil || errors.Is(result, client.ErrNotFound) || errors.Is(result, sql.ErrNoRows)
+	cacheable := result == nil || errors.Is(result, sql.ErrNoRows)
 	if c.forbidden.Load() || !cacheable && (ctx.Err() != nil || State(result) != "") {
 		return result
 	}

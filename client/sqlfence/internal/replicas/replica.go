@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -201,7 +200,7 @@ var ownStates = []string{"21", "22", "23", "45", "P0"}
 
 // blame returns an error if the replica may have caused the error of a loader.
 func (r *replica[C]) blame(ctx context.Context, tx *transaction[C], err error) error {
-	if err == nil || errors.Is(err, client.ErrNotFound) || errors.Is(err, sql.ErrNoRows) || errors.Is(err, rules.ErrMigrated) {
+	if err == nil || errors.Is(err, sql.ErrNoRows) || errors.Is(err, rules.ErrMigrated) {
 		return nil
 	}
 	if ctx.Err() != nil {

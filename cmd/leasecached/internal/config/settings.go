@@ -232,7 +232,7 @@ var groups = []group{
 			bytesOrZero(func(c *Config) *int64 { return &c.DiskMemory }, minDiskMemory, maxMemory)},
 		{"warm-restart", "DURATION", "auto", quoted,
 			"how long all values that a clean stop has saved stay usable for the next start, also those whose delete has failed meanwhile; " +
-				"auto means 15m, and only followed keys and the values of typed caches, from memory; " +
+				"auto means 15m, and only followed keys and cached queries, from memory; " +
 				"0 disables saving and loading, which does not concern durable values; " +
 				"also how long a node that cannot renew its session keeps its values",
 			setWarmRestart},

@@ -166,7 +166,7 @@ func (m *member) loadValues(host server.Host) error {
 	m.log.Info("loaded the saved values; the node uses them only for shards that no other node has owned since the stop",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
 	if onlyGuarded {
-		m.log.Info("plain values and the disk tier begin empty; declare sessions durable, or set --warm-restart to keep all values")
+		m.log.Info("values without a follower and the disk tier begin empty; declare sessions durable, or set --warm-restart to keep all values")
 	} else {
 		m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
 	}

@@ -158,22 +158,30 @@ func (s Typed) typeOf(column int) columnType {
 // Normalize says how a program must spell the values of a column in its ids. It is empty if the program need not care.
 func (s Typed) Normalize(column int) string { return s.typeOf(column).normalize }
 
-// AppendSpellings is AppendNames for each way in which a program may spell the values of a row. It changes the row meanwhile.
+// AppendSpellings appends the keys or the tags of a row, for each way in which a program may spell its values. The row has the text
+// of each of Columns, and nil for NULL. It changes the row meanwhile.
 func (s Typed) AppendSpellings(names []string, row [][]byte) []string {
 	return s.appendFrom(names, row, 0)
 }
 
 func (s Typed) appendFrom(names []string, row [][]byte, from int) []string {
 	for i := from; i < len(row); i++ {
-		if text, spell := row[i], s.typeOf(i).spell; text != nil && spell != nil {
-			for _, row[i] = range spell(text) {
+		if text, spell := row[i], s.typeOf(i).spell; text != nil && (spell != nil || s.mayBeNullableUUID(i)) {
+			spellings := [][]byte{text}
+			if spell != nil {
+				spellings = spell(text)
+			}
+			if s.mayBeNullableUUID(i) {
+				spellings = append(spellings, spellNullableUUID(text)...)
+			}
+			for _, row[i] = range spellings {
 				names = s.appendFrom(names, row, i+1)
 			}
 			row[i] = text
 			return names
 		}
 	}
-	return s.AppendNames(names, row)
+	return s.appendNames(names, row)
 }
 
 // KeyPattern returns a regular expression that matches each key that a change of this source's table can invalidate. The keys
@@ -185,6 +193,9 @@ func (s Typed) KeyPattern() string {
 		part := partTypes[m[2]].expr
 		if s.NamesKeys() { // the other entries reach any key of the rule
 			part = s.columnExpr(i)
+		}
+		if s.mayBeNullableUUID(i) || !s.NamesKeys() && s.kind != "" && (m[2] == "uuid" || m[2] == "hex") {
+			part += "|" + nullableUUIDExpr
 		}
 		if strings.Contains(s.Rule.Key, keyformat.FieldSeparator) {
 			part += "|" + keyformat.Nil

@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -50,6 +51,9 @@ func newPattern(namespace, text string) (*pattern, error) {
 			return nil, fmt.Errorf("%s needs a separator before it", m[0])
 		}
 		p.names, p.types = append(p.names, m[1]), append(p.types, kind)
+		if m[2] != "int" && typedKey.MatchString(text) {
+			kind.expr = nullableUUIDExpr + "|" + kind.expr
+		}
 		expr += "(" + kind.expr + ")" + regexp.QuoteMeta(literals[i+1])
 	}
 	var err error
@@ -70,6 +74,10 @@ func (r *Rule) Samples() map[string]any {
 func (r *Rule) Parts(key []byte) (map[string]any, error) {
 	p, parts := r.pattern, make(map[string]any)
 	for i, text := range p.expr.FindSubmatch(key)[1:] {
+		if nullableUUID.Match(text) {
+			parts[p.names[i]] = string(FormatUUID(parseUUID(bytes.TrimSuffix(text, []byte(validSuffix)))))
+			continue
+		}
 		part, err := p.types[i].parse(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("{%s}: %w", p.names[i], err)

@@ -167,19 +167,21 @@ func (r *Rule) newSource(namespace string, fields map[string]any) (*Source, erro
 	return s, nil
 }
 
-// AppendNames appends the keys or the tag of a row. It has the text of each of Columns, and nil for NULL.
-func (s *Source) AppendNames(names []string, row [][]byte) []string {
+// appendNames takes one spelling of a row.
+func (s Typed) appendNames(names []string, row [][]byte) []string {
 	if s.Tag != "" {
 		return s.appendTag(names, row)
 	}
 	names = s.appendKey(names, row, "")
-	if slices.ContainsFunc(row[s.inTenant:], func(text []byte) bool { return bytes.Contains(text, []byte(keyformat.FieldSeparator)) }) {
-		names = s.appendKey(names, row, keyformat.FieldSeparator) // the mapping does not say whether the id is a struct
+	for i := s.inTenant; i < len(row); i++ {
+		if !s.mayBeNullableUUID(i) && bytes.Contains(row[i], []byte(keyformat.FieldSeparator)) {
+			return s.appendKey(names, row, keyformat.FieldSeparator) // the mapping does not say whether the id is a struct
+		}
 	}
 	return names
 }
 
-func (s *Source) appendKey(keys []string, row [][]byte, separators string) []string {
+func (s Typed) appendKey(keys []string, row [][]byte, separators string) []string {
 	var room [protocol.MaxKey]byte
 	key := append(append(room[:0], s.namespace...), s.literals[0]...)
 	for i, text := range row {
@@ -188,7 +190,7 @@ func (s *Source) appendKey(keys []string, row [][]byte, separators string) []str
 			return keys
 		case text == nil:
 			key = append(key, keyformat.Nil...)
-		case s.Columns[i].Type != "":
+		case s.Columns[i].Type != "", s.mayBeNullableUUID(i):
 			key = s.Columns[i].append(key, text)
 		case i < s.inTenant:
 			key = keyformat.Escape(key, string(text), keyformat.KindSeparators)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/cache"
@@ -21,10 +22,10 @@ func sourcesOf(rule string) ([]*Source, error) {
 	return m.Sources()
 }
 
-func sourceOf(t *testing.T, key string) *Source {
+func sourceOf(t *testing.T, key string) Typed {
 	all, err := sourcesOf("key = '" + key + "', from = [{table = 't'}]")
 	require.NoError(t, err)
-	return all[0]
+	return Typed{all[0], make([]string, len(all[0].Columns))}
 }
 
 func TestWrongSources(t *testing.T) {
@@ -52,8 +53,8 @@ func TestSchedule_L15_KeysAreThoseOfATypedCache(t *testing.T) {
 	plain, pairs := cache.New[string, int](nil, "k", nil), cache.New[pair, int](nil, "k", nil)
 	check := func(pattern, key string, row ...[]byte) {
 		s := sourceOf(t, pattern)
-		require.Contains(t, s.AppendNames(nil, row), "n/"+key)
-		require.Regexp(t, `(?s)^(?:`+Typed{s, make([]string, len(s.Columns))}.KeyPattern()+`)$`, "n/"+key)
+		require.Contains(t, s.appendNames(nil, row), "n/"+key)
+		require.Regexp(t, `(?s)^(?:`+s.KeyPattern()+`)$`, "n/"+key)
 		require.True(t, slices.ContainsFunc(s.Prefixes, func(p string) bool { return strings.HasPrefix("n/"+key, p) }), key)
 	}
 	texts := []string{"", "a", "a,b", "a:b@c", "50% \r\n", "Łódź", strings.Repeat("x", 216), strings.Repeat("x", 217), strings.Repeat(",", 300)}
@@ -67,14 +68,41 @@ func TestSchedule_L15_KeysAreThoseOfATypedCache(t *testing.T) {
 		}
 	}
 	check("k:{a:hex},{b:hex}", "k:00ff,abcd", []byte(`\x00ff`), []byte("ab-cd"))
-	require.Empty(t, sourceOf(t, "k:{a}").AppendNames(nil, [][]byte{nil}))
+	require.Empty(t, sourceOf(t, "k:{a}").appendNames(nil, [][]byte{nil}))
+}
+
+func TestARuleNamesTheKeyOfANullableUUID(t *testing.T) {
+	type member struct {
+		Team pgtype.UUID
+		Name string
+	}
+	const text = "0b9f6a3e-52c1-4d7e-8a40-c3d2e1f0ab17"
+	id := pgtype.UUID{Bytes: [16]byte(parseUUID([]byte(text))), Valid: true}
+	check := func(pattern, key string, row ...[]byte) {
+		s := sourceOf(t, pattern)
+		s.Types[0] = "uuid"
+		require.Contains(t, s.AppendSpellings(nil, row), "n/"+key)
+		require.Regexp(t, `(?s)^(?:`+s.KeyPattern()+`)$`, "n/"+key)
+		parts, err := s.Rule.Parts([]byte("n/" + key))
+		require.NoError(t, err)
+		require.Equal(t, text, parts["a"])
+	}
+	for _, placeholder := range []string{"{a}", "{a:uuid}", "{a:hex}"} {
+		check("k:"+placeholder, cache.New[pgtype.UUID, int](nil, "k", nil).Key(id), []byte(text))
+		check("k:"+placeholder+",{b}", cache.New[member, int](nil, "k", nil).Key(member{id, "x,y"}), []byte(text), []byte("x,y"))
+	}
+	for pattern, keys := range map[string]int{":1:k:{a}": 1, "k@{a}:1": 1, "k:{a}": 2, "k:{a:uuid}": 5} {
+		s := sourceOf(t, pattern)
+		s.Types[0] = "uuid"
+		require.Len(t, s.AppendSpellings(nil, [][]byte{[]byte(text)}), keys, pattern)
+	}
 }
 
 func TestNoKeyIsTooLongForARequest(t *testing.T) {
 	for text, keys := range map[string]int{
 		strings.Repeat(" ", 183): 1, strings.Repeat(" ", 184): 0, strings.Repeat("x", 247): 1, strings.Repeat("x", 248): 0,
 	} {
-		require.Len(t, sourceOf(t, "k{a:raw}").AppendNames(nil, [][]byte{[]byte(text)}), keys)
+		require.Len(t, sourceOf(t, "k{a:raw}").appendNames(nil, [][]byte{[]byte(text)}), keys)
 	}
 }
 
@@ -102,7 +130,7 @@ func TestKeyPatternKnowsTheColumns(t *testing.T) {
 		{"k@{a}:1", "boolean", "k@true:1", "k@t:1"},
 		{"k@{a}:1", "timestamp with time zone", "k@2024-02-29T10%3A00%3A00Z:1", "k@2024-02-29T10%3A00%3A00+01%3A00:1"},
 	} {
-		expr := `(?s)^(?:` + Typed{sourceOf(t, c.pattern), []string{c.column}}.KeyPattern() + `)$`
+		expr := `(?s)^(?:` + Typed{sourceOf(t, c.pattern).Source, []string{c.column}}.KeyPattern() + `)$`
 		require.Regexp(t, expr, "n/"+c.covered)
 		require.NotRegexp(t, expr, "n/"+c.missed)
 	}

@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // A table has a uuid as 16 bytes, as 32 digits or with hyphens, and its programs often spell it in another way than that. So a row
@@ -69,6 +73,44 @@ func spellUUID(value []byte) [][]byte {
 func usualSpellings(id []byte) [][]byte {
 	text, digits := FormatUUID(id), hex.AppendEncode(nil, id)
 	return [][]byte{text, bytes.ToUpper(text), digits, bytes.ToUpper(digits)}
+}
+
+// The key of a pgtype.UUID, which sqlc generates for a uuid, has its 32 digits and its field Valid.
+const (
+	validSuffix      = keyformat.FieldSeparator + "true"
+	nullableUUIDExpr = `[0-9a-f]{32}` + validSuffix
+)
+
+var nullableUUID = regexp.MustCompile(`^` + nullableUUIDExpr + `$`)
+
+// mayBeNullableUUID reports whether a typed cache may have a pgtype.UUID for a column.
+func (s Typed) mayBeNullableUUID(column int) bool {
+	return s.kind != "" && s.NamesKeys() && column >= s.inTenant && (s.Columns[column].Type == "uuid" || s.Types[column] == "uuid")
+}
+
+// spellNullableUUID returns nil if the text is no uuid.
+func spellNullableUUID(text []byte) [][]byte {
+	if id := parseUUID(text); id != nil {
+		return [][]byte{append(hex.AppendEncode(nil, id), validSuffix...)}
+	}
+	return nil
+}
+
+var anyUUID = regexp.MustCompile(`\b(?:` + usualUUIDExpr + `)\b(?:` + validSuffix + `\b)?`)
+
+// OtherUUIDSpellings returns the keys that differ from a key only in the spelling of its uuids.
+func OtherUUIDSpellings(key string) (others []string) {
+	spellings := func(text string) [][]byte {
+		id := []byte(strings.TrimSuffix(text, validSuffix))
+		return append(spellUUID(id), spellNullableUUID(id)...)
+	}
+	for i := range len(spellings(anyUUID.FindString(key))) {
+		other := anyUUID.ReplaceAllStringFunc(key, func(text string) string { return string(spellings(text)[i]) })
+		if other != key && !slices.Contains(others, other) {
+			others = append(others, other)
+		}
+	}
+	return others
 }
 
 // CanSpell reports whether AppendSpellings knows the keys of a row.

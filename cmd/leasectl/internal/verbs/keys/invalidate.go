@@ -2,13 +2,16 @@ package keys
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -26,7 +29,7 @@ func Invalidate(o *cli.Options) *cobra.Command {
 After it succeeds, no reader gets an older value from the cache. It is always safe to repeat it.
 
 The output says whether each key had a value. The typed caches of the Go client write a space as %20 and % as %25, and
-put the client's namespace first.` + spellingHelp,
+put the client's namespace first. If a key had no value, but another spelling of its UUID has one, the output names that key.` + spellingHelp,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			req, err := invalidateRequest(keys, args, tag, c.Flags().Changed("tag"))
@@ -43,7 +46,12 @@ put the client's namespace first.` + spellingHelp,
 			if len(done.Keys) != len(args) || (done.Tag == "") != (tag == "") {
 				return o.Unconfirmed("invalidation")
 			}
-			return o.Show(c.OutOrStdout(), reply, func(w io.Writer) error { return invalidatedText(w, &done) })
+			return o.Show(c.OutOrStdout(), reply, func(w io.Writer) error {
+				if err := invalidatedText(w, &done); err != nil {
+					return err
+				}
+				return nameOtherSpellings(c.Context(), o, w, &done)
+			})
 		},
 	}
 	keys.Register(c)
@@ -111,4 +119,31 @@ func spellingHint(given, typed string) string {
 		return ""
 	}
 	return fmt.Sprintf("A typed cache spells %q as %q. If you meant that, repeat the command with it.\n", given, typed)
+}
+
+// maxSearched is the number of keys for which nameOtherSpellings asks the nodes.
+const maxSearched = 25
+
+// nameOtherSpellings looks for the values that an operator has probably meant. It does not drop them, because they may be sessions.
+func nameOtherSpellings(ctx context.Context, o *cli.Options, w io.Writer, d *api.Invalidated) error {
+	searched := 0
+	for _, k := range d.Keys {
+		others := mapping.OtherUUIDSpellings(k.Key)
+		if k.Dropped != nil && *k.Dropped || others == nil || searched == maxSearched {
+			continue
+		}
+		searched++
+		for _, other := range others {
+			var found api.OwnedKey
+			_, err := o.Request(ctx, http.MethodGet, api.PathKey, query(api.Name{Key: other}), nil, &found)
+			if err != nil || found.Value == nil { // the invalidation has succeeded, and the user may lack the right to look
+				continue
+			}
+			const hint = "The key %q has a value, and the same UUID in another spelling. If you meant that key, repeat the command with it.\n"
+			if _, err := fmt.Fprintf(w, hint, other); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
