@@ -392,6 +392,27 @@ func TestAPoolFailsLikeTheBareOne(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrInvalid)
 }
 
+func TestAMissKeepsItsNameAndThePlaceOfItsError(t *testing.T) {
+	w, ctx := smallWorld(t), t.Context()
+	const name = "-- name: GetBook :one\n"
+	var unnamed atomic.Int64
+	p := wrapPool(t, w, openPool(t, w.Start().Server.DSN("postgres"), func(c *pgxpool.Config) {
+		c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+		c.ConnConfig.Tracer = tracer{before: func(text string) {
+			if strings.Contains(text, "leasecache OFFSET") && !strings.HasPrefix(text, name) {
+				unnamed.Add(1)
+			}
+		}}
+	}), time.Minute)
+	read := func(on dbtx, id any) error {
+		return on.QueryRow(ctx, name+"SELECT count(*) FROM book WHERE title::int = $1 AND false", id).Scan(new(int))
+	}
+	require.Eventually(t, func() bool { return read(p, 1) == nil && p.c.Stats().Hits > 0 }, time.Minute, time.Millisecond)
+	require.Error(t, read(p.bare, "x"))
+	require.Equal(t, read(p.bare, "x"), read(p, "x"))
+	require.Zero(t, unnamed.Load())
+}
+
 func TestAPoolSendsLittle(t *testing.T) {
 	w, ctx := smallWorld(t), t.Context()
 	type counted struct{}

@@ -18,12 +18,20 @@ func (s *Statement) Guard(searchPath int64) string {
 }
 
 // Guarded returns a query that has the rows of an accepted statement in their order, or fails. The guard is its OFFSET, because the server
-// computes that first, and even if the plan reads no table.
+// computes that first, and even if the plan reads no table. Leading comments stay in front, where tracers look for the name of a query.
 func Guarded(text, guard string) string {
 	if strings.Contains(text, ";") {
 		text = blank(text, func(t token, _ string) bool { return t.is(";") })
 	}
-	return "SELECT * FROM (" + text + "\n) leasecache OFFSET " + guard
+	start := 0
+	for start < len(text) {
+		t, n, err := nextToken(text[start:])
+		if err != nil || t.kind != 0 {
+			break
+		}
+		start += n
+	}
+	return text[:start] + "SELECT * FROM (" + text[start:] + "\n) leasecache OFFSET " + guard
 }
 
 // IsGuardFailure reports whether a guard has stopped a statement.

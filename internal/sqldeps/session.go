@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"reflect"
 	"strings"
 )
 
@@ -49,6 +50,20 @@ func State(err error) string {
 		return e.SQLState()
 	}
 	return ""
+}
+
+// HasPosition reports whether an error of the server names a place in the statement. Both drivers have that in a field.
+func HasPosition(err error) bool {
+	var e interface{ SQLState() string }
+	if !errors.As(err, &e) {
+		return false
+	}
+	fields := reflect.Indirect(reflect.ValueOf(e))
+	if fields.Kind() != reflect.Struct {
+		return false
+	}
+	position := fields.FieldByName("Position")
+	return position.IsValid() && !position.IsZero()
 }
 
 // IsRejection reports whether the server has refused a statement, and kept its connection.

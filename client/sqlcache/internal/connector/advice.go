@@ -10,7 +10,7 @@ import (
 const (
 	adviceWrapper  = "an unknown wrapper lies between the connector and the driver: put it around the connector, or set Options.TransparentWrappers"
 	adviceType     = "only the driver can scan the type of a column: cast it to a built-in type"
-	adviceArgument = "an argument is named, a map, or a struct without a method Value: pass a plain value"
+	adviceArgument = "an argument is a sql.NamedArg, a map, or a struct without a method Value: pass a plain value"
 	adviceResult   = "a result exceeds 512 KiB, or has an unusual type: select fewer rows or columns"
 )
 
