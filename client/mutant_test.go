@@ -14,7 +14,7 @@ func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad,
 	mutant.New("A24: a load outlives its caller").In((*readPath).loadInBackground).Replace(l.owner.ctx, context.WithoutCancel(l.owner.ctx)).
 		In((*sharedReads).leave).Never(r == l.owner)
 	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.abandonsLoader)
-	mutant.New("A24: a low-level load inside an abandoned one is kept").In((*call).load).Never(around != nil)
+	mutant.New("A24: a low-level load inside an abandoned one is kept").In((*call).load).Replace(around.MayBeAbandoned, false)
 	mutant.New("A26: the first reader to wake gets the lease").In((*sharedReads).advance).Never(k.leftToHeir(r))
 	mutant.New("A26: only deadlines choose the heir").In((*succession).outlasts).Never(aHasOutwaited != bHasOutwaited)
 	mutant.New("A26: an heir is chosen before the last load is finished").In((*sharedLoad).isEnding).Replace(l.ending, false)

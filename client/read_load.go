@@ -47,7 +47,9 @@ func (k *call) loadInCaller(ctx context.Context, loads ...*sharedLoad) {
 			k.path.shared.finish(l, &outs[i])
 		}
 	}()
-	if loads[0].owner.abandonsLoader { // a context that serves the next request is no longer done, and an abandoned loader may still read with it
+	// A context that serves the next request is no longer done, and an abandoned loader may still read with it.
+	// The low-level Get also ends what its loader has left open.
+	if loads[0].owner.abandonsLoader || k.isGet && k.o.typed == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
-// loadContext is the context of a shared load. It has the values of the owner's context, and ends with that.
+// loadContext is the context of a load in the background. It has the values of the owner's context, and ends with that.
 type loadContext struct {
 	context.Context
 	s *sharedReads

@@ -89,10 +89,7 @@ func (k *call) await(r *reader) {
 			return
 		}
 		switch {
-		case own != nil && k.o.typed == nil:
-			k.loadInCaller(loadContext{k.ctx, &p.shared, own}, own)
-			continue
-		case own != nil && k.o.typed.InCaller:
+		case own != nil && (k.o.typed == nil || k.o.typed.InCaller):
 			k.loadInCaller(k.ctx, own)
 			continue
 		case own != nil:

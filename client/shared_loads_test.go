@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -333,7 +334,21 @@ func TestLoaderThatDoesNotReturn(t *testing.T) {
 
 type name struct{}
 
+func TestGetEndsWhatItsLoaderHasLeftOpen(t *testing.T) {
+	var ofLoader context.Context
+	_, err := testnode.Start(t).Client(t, patient).Get(context.Background(), "k", func(ctx context.Context, _ string) (client.Value, error) {
+		ofLoader = ctx
+		return client.Value{}, nil
+	})
+	require.NoError(t, err)
+	require.ErrorIs(t, ofLoader.Err(), context.Canceled)
+}
+
 func TestALoadEndsWithItsOwnerAndTheOthersLoadAgain(t *testing.T) {
+	type owner struct {
+		deadline time.Time
+		cancel   context.CancelFunc
+	}
 	c := testnode.Start(t).Client(t, patient)
 	last := time.Now().Add(time.Hour)
 	var loads, served, cancelled, ids atomic.Int32
@@ -341,17 +356,18 @@ func TestALoadEndsWithItsOwnerAndTheOthersLoadAgain(t *testing.T) {
 		if loads.Add(1) > 1 {
 			return client.Value{Data: []byte("v")}, nil
 		}
-		if end, ok := ctx.Deadline(); !ok || !end.Equal(last) {
-			t.Error("the deadline is not that of the last reader", end, ok)
-		}
-		ctx.Value(name{}).(context.CancelFunc)()
+		end, _ := ctx.Deadline()
+		own := ctx.Value(name{}).(owner)
+		assert.Equal(t, own.deadline, end, "its caller waits for the loader")
+		own.cancel()
 		<-ctx.Done()
 		return client.Value{}, ctx.Err()
 	}
 	together(t, c, 10, func() {
-		ctx, cancel := context.WithDeadline(context.Background(), last.Add(time.Duration(ids.Add(1)-10)*time.Minute))
+		deadline := last.Add(time.Duration(ids.Add(1)-10) * time.Minute)
+		ctx, cancel := context.WithDeadline(context.Background(), deadline)
 		defer cancel()
-		switch v, err := c.Get(context.WithValue(ctx, name{}, cancel), "k", load); {
+		switch v, err := c.Get(context.WithValue(ctx, name{}, owner{deadline, cancel}), "k", load); {
 		case err == nil && string(v.Data) == "v":
 			served.Add(1)
 		case errors.Is(err, context.Canceled):

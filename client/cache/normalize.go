@@ -17,7 +17,7 @@ import (
 //
 // Without it, each spelling has its own key, and a write also names its id in lower case and without trailing spaces. These values
 // are then not cached: those of an id with a UUID in capitals or a time outside of UTC, and those that have the text of their id
-// only in another case, unless the id is in lower case. If case matters in your ids, strings.Clone turns all that off.
+// only in another case, unless the id is in lower case. If case matters in your ids, pass a function that returns its argument.
 //
 // A running service needs two deploys for it. In the first, let all writers also name the normalized ids, with Also and in
 // Invalidate, and not by Key. In the second, add the option. Then call Flush. A follower names ids as the database stores them,

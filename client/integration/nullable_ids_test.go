@@ -21,17 +21,20 @@ import (
 func TestSchedule_L25_NullableIDsUnderRules(t *testing.T) {
 	w := followed.New(t, database.Postgres, `CREATE TABLE account (id uuid PRIMARY KEY, state text);
 		CREATE TABLE word (word text PRIMARY KEY, state text); CREATE TABLE code (id text PRIMARY KEY, state text);
+		CREATE TABLE folder (parent uuid, state text); ALTER TABLE folder REPLICA IDENTITY FULL; INSERT INTO folder VALUES (NULL, 'old');
 		INSERT INTO account VALUES ('01000000-0000-0000-0000-000000000000', 'old'); INSERT INTO word VALUES ('ann', 'old');
 		INSERT INTO code VALUES ('01000000-0000-0000-0000-000000000000', 'old')`)
 	w.Map(`tables = ["public.*"]
 		rule = [
 			{ key = "account:{id:uuid}", from = [{ table = "account" }] },
+			{ key = "folder:{parent:uuid}", from = [{ table = "folder" }] },
 			{ key = "word:{word}", from = [{ table = "word" }] },
 			{ key = "code:{id:uuid}/all", from = [{ table = "code" }] },
 		]`)
 	w.Start()
 	id, word := pgtype.UUID{Bytes: [16]byte{1}, Valid: true}, pgtype.Text{String: "ann", Valid: true}
 	checkNullableID(t, w, "account", "id", id, "")
+	checkNullableID(t, w, "folder", "parent", pgtype.UUID{}, "")
 	checkNullableID(t, w, "code", "id", id, "no rule")
 	checkNullableID(t, w, "word", "word", word, "nullable id")
 
@@ -48,7 +51,7 @@ func TestSchedule_L25_NullableIDsUnderRules(t *testing.T) {
 func checkNullableID[K comparable](t *testing.T, w *followed.World, table, column string, id K, warning string) {
 	c, ctx := w.Client(client.Options{}), t.Context()
 	states := cache.New(c, table, func(ctx context.Context, id K) (state string, err error) {
-		err = w.Admin.QueryRowContext(ctx, fmt.Sprintf("SELECT state FROM %s WHERE %s = $1", table, column), id).Scan(&state)
+		err = w.Admin.QueryRowContext(ctx, fmt.Sprintf("SELECT state FROM %s WHERE %s IS NOT DISTINCT FROM $1", table, column), id).Scan(&state)
 		return state, err
 	}, cache.Near())
 	reads := func(want string) bool {

@@ -166,9 +166,9 @@ func (s Typed) AppendSpellings(names []string, row [][]byte) []string {
 
 func (s Typed) appendFrom(names []string, row [][]byte, from int) []string {
 	for i := from; i < len(row); i++ {
-		if text, spell := row[i], s.typeOf(i).spell; text != nil && (spell != nil || s.mayBeNullableUUID(i)) {
+		if text, spell := row[i], s.typeOf(i).spell; text != nil && spell != nil || s.mayBeNullableUUID(i) {
 			spellings := [][]byte{text}
-			if spell != nil {
+			if text != nil && spell != nil {
 				spellings = spell(text)
 			}
 			if s.mayBeNullableUUID(i) {

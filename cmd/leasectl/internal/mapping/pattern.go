@@ -74,6 +74,10 @@ func (r *Rule) Samples() map[string]any {
 func (r *Rule) Parts(key []byte) (map[string]any, error) {
 	p, parts := r.pattern, make(map[string]any)
 	for i, text := range p.expr.FindSubmatch(key)[1:] {
+		if string(text) == nullUUID {
+			parts[p.names[i]] = nil
+			continue
+		}
 		if nullableUUID.Match(text) {
 			parts[p.names[i]] = string(FormatUUID(parseUUID(bytes.TrimSuffix(text, []byte(validSuffix)))))
 			continue

@@ -78,18 +78,22 @@ func usualSpellings(id []byte) [][]byte {
 // The key of a pgtype.UUID, which sqlc generates for a uuid, has its 32 digits and its field Valid.
 const (
 	validSuffix      = keyformat.FieldSeparator + "true"
-	nullableUUIDExpr = `[0-9a-f]{32}` + validSuffix
+	nullUUID         = "00000000000000000000000000000000" + keyformat.FieldSeparator + "false"
+	nullableUUIDExpr = `[0-9a-f]{32}` + validSuffix + "|" + nullUUID
 )
 
-var nullableUUID = regexp.MustCompile(`^` + nullableUUIDExpr + `$`)
+var nullableUUID = regexp.MustCompile(`^(?:` + nullableUUIDExpr + `)$`)
 
 // mayBeNullableUUID reports whether a typed cache may have a pgtype.UUID for a column.
 func (s Typed) mayBeNullableUUID(column int) bool {
 	return s.kind != "" && s.NamesKeys() && column >= s.inTenant && (s.Columns[column].Type == "uuid" || s.Types[column] == "uuid")
 }
 
-// spellNullableUUID returns nil if the text is no uuid.
+// spellNullableUUID takes nil for NULL. It returns nil if the text is no uuid.
 func spellNullableUUID(text []byte) [][]byte {
+	if text == nil {
+		return [][]byte{[]byte(nullUUID)}
+	}
 	if id := parseUUID(text); id != nil {
 		return [][]byte{append(hex.AppendEncode(nil, id), validSuffix...)}
 	}
