@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/distinct"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/retain"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/throttle"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
@@ -20,6 +21,7 @@ import (
 // the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
 // loader's value, which is then loaded again when the row changes.
 func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
+	ctx = scope.Adopt(ctx)
 	near := c.usesCopies(ctx)
 	if near {
 		if v := c.findCopy(ctx, id, time.Now()); v != nil {
@@ -70,7 +72,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 // One call caches only as many missing rows as the nodes have room for leases: 64 in each shard at 1 GiB of --memory, and 20 at
 // 128 MiB. So with 1,024 shards, about 50,000 or 15,000 rows fit. It returns the others too, and the next call loads them again.
 func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
-	return c.getMany(ctx, ids, nil)
+	return c.getMany(scope.Adopt(ctx), ids, nil)
 }
 
 // getMany with warm also caches the values of a kind that seldom hits.

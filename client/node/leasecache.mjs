@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import net from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import tls from 'node:tls'
+import { types } from 'node:util'
 
 /**
  * @typedef {object} Options
@@ -18,24 +19,29 @@ import tls from 'node:tls'
  */
 
 /**
- * What a value is after it has passed through JSON: undefined becomes null, a Date becomes a string, and methods are lost.
- * NaN and the infinities also become null, which their type cannot show.
+ * What a value is after it has passed through JSON: undefined becomes null, and methods are lost. Unless Plain is true, a Date,
+ * Buffer, Set, Map or bigint keeps its type.
  * @template T
+ * @template {boolean} [Plain=false]
  * @typedef {unknown extends T ? T
- *   : T extends { toJSON(): infer Result } ? Cached<Result>
+ *   : T extends (Plain extends true ? never : Date | bigint | Uint8Array & { toJSON(): unknown }) ? T
+ *   : T extends { toJSON(): infer Result } ? Cached<Result, Plain>
  *   : T extends string | number | boolean | null ? T
  *   : T extends Omitted ? null
  *   : T extends bigint ? never
- *   : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | Promise<unknown> ? {}
+ *   : T extends ReadonlyMap<infer Key, infer Item> ? (Plain extends true ? {} : Map<Cached<Key>, Cached<Item>>)
+ *   : T extends ReadonlySet<infer Item> ? (Plain extends true ? {} : Set<Cached<Item>>)
+ *   : T extends RegExp | Promise<unknown> ? {}
  *   : T extends ArrayBufferView ? Record<number, number>
- *   : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item>[] : { -readonly [I in keyof T]: Cached<T[I]> })
- *   : { [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K]> }
+ *   : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item, Plain>[] : { -readonly [I in keyof T]: Cached<T[I], Plain> })
+ *   : { [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K], Plain> }
  * } Cached
  */
 
 /**
  * @template T
- * @typedef {T extends Omitted ? undefined : Cached<T>} CachedField
+ * @template {boolean} [Plain=false]
+ * @typedef {T extends Omitted ? undefined : Cached<T, Plain>} CachedField
  */
 
 /** @typedef {undefined | void | symbol | Function} Omitted */
@@ -429,12 +435,80 @@ function spellTags(namespace, tags) {
   return names.map((name) => ` G${name}`).join('')
 }
 
-/** Returns undefined for a miss, and for a value that cannot be decoded. @param {Reply | undefined} reply */
-function decode(reply) {
+// Values
+//
+// A value is JSON, so every language can read it. White space at its end has the types that JSON lacks: for each such place a number
+// in spaces and tabs, and a carriage return. The number has the index in TYPES, and the count of the values since the last such place, in
+// the order of the text. A tab ends this list. So a value without that tab is from a program that has kept no types.
+
+/** @type {((json: any) => unknown)[]} */
+const TYPES = [
+  (json) => new Date(json ?? NaN), (json) => Buffer.from(json.data), (json) => new Set(json), (json) => new Map(json), BigInt,
+  () => Infinity, () => -Infinity, () => NaN,
+]
+const [DATE, BUFFER, SET, MAP, BIGINT, NOT_FINITE] = TYPES.keys()
+
+/** Returns the index in TYPES, and what to store. @param {unknown} original @param {unknown} json the result of its toJSON @returns {[number, unknown] | undefined} */
+function typeOf(original, json) {
+  if (typeof original === 'bigint') return [BIGINT, String(original)]
+  if (typeof json === 'number') return Number.isFinite(json) ? undefined : [NOT_FINITE + [Infinity, -Infinity, NaN].findIndex((n) => Object.is(n, json)), null]
+  if (typeof original !== 'object') return undefined
+  if (types.isDate(original)) return json === Date.prototype.toJSON.call(original) ? [DATE, json] : undefined
+  if (Buffer.isBuffer(original)) return [BUFFER, Buffer.prototype.toJSON.call(original)]
+  if (types.isSet(json)) return [SET, [...json]]
+  return types.isMap(json) ? [MAP, [...json]] : undefined
+}
+
+/** Reports whether JSON may have been made from one of TYPES. @param {string} json */
+function mayLackTypes(json) {
+  return /null|\{\}|"type":"Buffer"|T\d\d:\d\d:\d\d\.\d{3}Z"/.test(json) || 'toJSON' in BigInt.prototype
+}
+
+/** @param {unknown} value @param {boolean} plain */
+function encode(value, plain) {
+  if (plain) return JSON.stringify(value ?? null) ?? 'null'
+  let list = ''
+  let since = 0
+  const json = JSON.stringify(value ?? null, /** @this {any} */ function (key, json) {
+    const found = typeOf(this[key], json)
+    if (found) {
+      list += (since * TYPES.length + found[0]).toString(2).replaceAll('0', ' ').replaceAll('1', '\t') + '\r'
+      since = 0
+      return found[1]
+    }
+    if (Array.isArray(this) || !['undefined', 'function', 'symbol'].includes(typeof json)) since++
+    return json
+  }) ?? 'null'
+  return list || mayLackTypes(json) ? `${json}${list}\t` : json
+}
+
+/** @param {string} text @param {boolean} plain @returns {any} */
+function parse(text, plain) {
+  const root = [JSON.parse(text)]
+  if (plain || !text.endsWith('\r\t')) return root[0]
+  const list = text.slice(text.trimEnd().length, -2).split('\r').map((bits) => parseInt(bits.replaceAll(' ', '0').replaceAll('\t', '1'), 2))
+  let [next, since] = [0, 0]
+  /** @param {any} holder */
+  const restoreIn = (holder) => {
+    for (const key of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
+      if (next === list.length) return
+      const json = holder[key]
+      const type = since === Math.floor(list[next] / TYPES.length) ? list[next++] % TYPES.length : undefined
+      since = type === undefined ? since + 1 : 0
+      if (typeof json === 'object' && json !== null) restoreIn(json)
+      if (type !== undefined) holder[key] = TYPES[type](json)
+    }
+  }
+  restoreIn(root)
+  return root[0]
+}
+
+/** Returns undefined for a miss, and for a value that cannot be used. @param {Reply | undefined} reply @param {boolean} plain */
+function decode(reply, plain) {
   if (reply?.code !== 'VA') return undefined
   try {
     if (Number(reply.flag('f')) & ~FINGERPRINT) throw new Error(`it has the client flags ${reply.flag('f')}`)
-    return JSON.parse(reply.text)
+    return plain || reply.text.endsWith('\t') || !mayLackTypes(reply.text) ? parse(reply.text, plain) : undefined
   } catch {
     warn('a cached value cannot be decoded, and counts as a miss', 'it is not JSON')
   }
@@ -447,11 +521,11 @@ function decode(reply) {
  */
 const loading = (/** @type {any} */ (globalThis)[Symbol.for('leasecache.loading')] ??= new AsyncLocalStorage())
 
-/** Runs a load, and returns its result as JSON. @param {() => unknown} load */
-async function loadJSON(load) {
+/** Runs a load, and returns its result as JSON. @param {() => unknown} load @param {boolean} plain */
+async function loadJSON(load, plain) {
   const state = { running: true }
   try {
-    return await loading.run(state, async () => JSON.stringify((await load()) ?? null) ?? 'null')
+    return await loading.run(state, async () => encode(await load(), plain))
   } finally {
     state.running = false
   }
@@ -480,30 +554,33 @@ export class Leasecache {
   }
 
   /**
-   * Returns a value from the cache, or else from load, also if the cache is unreachable. It passes through JSON either way.
+   * Returns a value from the cache, or else from load, also if the cache is unreachable. It passes through JSON either way, but
+   * a Date, Buffer, Set, Map, bigint or number that is not finite comes back as it was.
    * Inside the load of another get, it loads, unless a callback or a shared batch has lost the async context of that load.
    * @template T
+   * @template {boolean} [Plain=false]
    * @param {string} key
    * @param {() => T | Promise<T>} load queries the primary, outside of any transaction
-   * @param {{ ttl?: number, tags?: string | string[] }} [options] ttl is in seconds [600]
-   * @returns {Promise<Cached<T>>}
+   * @param {{ ttl?: number, tags?: string | string[], plain?: Plain }} [options] ttl is in seconds [600]. plain keeps none of these
+   *   types, and is for values that programs in other languages read or store
+   * @returns {Promise<Cached<T, Plain>>}
    */
   async get(key, load, options = {}) {
     const name = spellKey(this.#namespace, key)
     const given = asOptions(options)
-    const { ttl = 600, tags = [] } = given
-    warnOfUnknown(given, ['ttl', 'tags'])
+    const { ttl = 600, tags = [], plain = false } = given
+    warnOfUnknown(given, ['ttl', 'tags', 'plain'])
     // A cached value may be about to be invalidated, after the one that is being made from it.
-    if (loading.getStore()?.running) return JSON.parse(await loadJSON(load))
-    const [value, reply] = await this.#read(name)
+    if (loading.getStore()?.running) return parse(await loadJSON(load, plain), plain)
+    const [value, reply] = await this.#read(name, plain)
     if (value !== undefined) return value
-    if (reply?.code !== 'LE') return JSON.parse(await loadJSON(load))
+    if (reply?.code !== 'LE') return parse(await loadJSON(load, plain), plain)
 
     const lease = new Lease(this.#cluster, name, reply)
     let json, marks
     try {
       marks = spellTags(this.#namespace, tags)
-      json = await loadJSON(load) // after the lease, never before it
+      json = await loadJSON(load, plain) // after the lease, never before it
     } catch (error) {
       await lease.release()
       throw error
@@ -513,7 +590,7 @@ export class Leasecache {
     const cacheable = marks !== undefined && ttl > 0 ? await lease.fill(json, `T${Math.ceil(Math.min(ttl, MONTH))}${marks}`) : await lease.release()
     if (cacheable) this.#notWorthWaiting.delete(name)
     else this.#stopWaitingFor(name)
-    return JSON.parse(json)
+    return parse(json, plain)
   }
 
   /** @param {string} name */
@@ -525,13 +602,13 @@ export class Leasecache {
   /**
    * Returns the value if there is one, and the last reply. It polls for another reader's load, because a request that waited at the
    * server would hold up those behind it.
-   * @param {string} name @returns {Promise<[any, Reply | undefined]>}
+   * @param {string} name @param {boolean} plain @returns {Promise<[any, Reply | undefined]>}
    */
-  async #read(name) {
+  async #read(name, plain) {
     const end = performance.now() + WAIT
     for (let pause = 2, dropped = false; ; pause *= 2) {
       const reply = await this.#cluster.attempt(`lg ${name} v f`)
-      const value = decode(reply)
+      const value = decode(reply, plain)
       if (reply?.code === 'VA' && value === undefined && !dropped && !(Number(reply.flag('f')) & GO_LAYOUTS)) {
         dropped = true
         await this.#cluster.attempt(`mg ${name} T-1`) // makes it expire, which needs no right to invalidate

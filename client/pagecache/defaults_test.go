@@ -28,10 +28,19 @@ func TestAPageForOutsidersIsNotTheOneForStaff(t *testing.T) {
 }
 
 func TestAPageVariesByAccept(t *testing.T) {
-	h := newShop(t).page(Options{}, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Accept")) })
-	for _, accept := range []string{"text/html", "application/json"} {
-		got := warm(h, "/", "Accept", accept)
-		require.Equal(t, []string{"hit", accept + "[0]", "Accept"}, []string{got.status, got.body, got.header.Get("Vary")})
+	for name, values := range map[string][]string{"Accept": {"text/html", "application/json"}, "Accept-Language": {"en", "de"}} {
+		echo := func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get(name)) }
+		h, ignoring := newShop(t).page(Options{}, echo), newShop(t).page(Options{IgnoreAccept: true}, echo)
+		named := newShop(t).page(Options{IgnoreAccept: true, Vary: []string{name}}, echo)
+		warm(ignoring, "/")
+		for _, value := range values {
+			got := warm(h, "/", name, value)
+			require.Equal(t, []string{"hit", value + "[0]", "Accept, Accept-Language"}, []string{got.status, got.body, got.header.Get("Vary")})
+			got = get(ignoring, "/", name, value)
+			require.Equal(t, []string{"hit", "[0]", ""}, []string{got.status, got.body, got.header.Get("Vary")})
+			got = warm(named, "/", name, value)
+			require.Equal(t, []string{"hit", value + "[0]", name}, []string{got.status, got.body, got.header.Get("Vary")})
+		}
 	}
 }
 

@@ -23,7 +23,7 @@ func (v *visit) serveFirst(name uint64) {
 	v.own = &response{w: v.w, live: http.Header{}, beforeStream: func(why *reason) { v.refuse(why, nil) }}
 	r := unconditional(v.visitor, v.r)
 	r.Method = http.MethodGet
-	v.own.run(v.h.next, r)
+	v.h.runHandler(v.own, r)
 	v.h.hooks.CountDirect(v.r.Context(), v.h.source.Name, string(firstRequest.cause), began, nil)
 	if v.own.streams != nil {
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/internal/executable"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -95,17 +96,17 @@ func TestSchedule_W1_AWriteDuringARendering(t *testing.T) {
 	})
 }
 
-// W2: 1 The handler reads with another context. 2 The row changes. 3 Nothing invalidates the page.
+// W2: 1 The handler reads past the caches. 2 The row changes. 3 Nothing invalidates the page.
 func TestSchedule_W2_APageWithoutParts(t *testing.T) {
 	s := newShop(t)
 	bare := s.bare(nil)
-	h := Handler(s.client, "page", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		bare.ServeHTTP(w, r.WithContext(context.Background()))
+	h := Handler(s.client, "page", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, "[%d]", s.price.Load())
 	}), Options{})
 	require.Equal(t, "fwd=bypass; detail=no-parts", warm(h, "/").status)
 	s.raisePrice()
 	require.Equal(t, "[1]", get(h, "/").body)
-	s.warnsOnce("pass the request's context")
+	s.warnsOnce("read through a typed cache")
 
 	// The first request of this handler has a part, and the rendering has none.
 	h = Handler(s.client, "later", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -134,8 +135,8 @@ func TestSchedule_W3_AnotherReleaseRendersItsOwnPages(t *testing.T) {
 	banner := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "new") }
 	require.Equal(t, "new[0]", get(old.another().page(Options{Version: "2"}, banner), "/", "If-None-Match", etag).body)
 
-	defer func(own func() string) { executable = own }(executable)
-	executable = func() string { return "another" }
+	defer func(own func() string) { executable.Digest = own }(executable.Digest)
+	executable.Digest = func() string { return "another" }
 	require.Equal(t, "new[0]", get(old.another().page(Options{}, banner), "/", "If-None-Match", etag).body)
 	unchanged := old.another()
 	require.Equal(t, http.StatusNotModified, get(unchanged.page(Options{}, nil), "/", "If-None-Match", etag).code)

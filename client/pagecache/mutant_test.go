@@ -10,7 +10,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, found *error, w http.ResponseWriter) {
+func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, found *error, w http.ResponseWriter, labels any) {
 	mutant.New("W2: a page without parts is stored").In((*visit).judge).Always(recorder.Count() > 0)
 	mutant.New("W6: a context value reaches another visitor").In((*watched).refusal).Never(found != nil)
 	mutant.New("W7: a cookie is stored").In((*response).refusal).Never(r.header["Set-Cookie"] != nil)
@@ -23,4 +23,5 @@ func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, foun
 	mutant.New("W9: half a page before an error is stored").In((*response).refusal).Never(r.failed)
 	mutant.New("W14: a proxy keeps a first response").In((*visit).serveFirst).Skip(func() { forcePrivate(v.w.Header()) })
 	mutant.New("W15: a handler with effects runs twice").In((*visit).mayRepeat).Always(!v.hadEffects)
+	mutant.New("W16: a read without the context is no part").In((*handler).runHandler).Skip(func() { running.Store(labels, ctx) })
 }

@@ -46,7 +46,7 @@ var (
 	badParts = mistake("bad-parts", "because it has too many parts, or some of another namespace or cluster",
 		"read a list as one value, and use one client for the page and its parts")
 	noParts = mistake("no-parts", "because its handler has read no typed cache and no cached query",
-		"pass the request's context to the handler's reads")
+		"read through a typed cache or the connector, and pass the request's context to a pool of workers")
 	contextValue = mistake("context-value", "because its handler, or a loader, reads a value from the request's context",
 		"let pagecache.Options.Personal report such requests; "+
 			"docs/client/pages.md has recipes for loggers, request ids, sessions and gin")

@@ -42,7 +42,7 @@ func (v *visit) render(ctx context.Context) base.Value {
 		v.refuse(why, nil)
 		own.Unshare()
 	}}
-	v.own.run(v.h.next, v.h.requestOf(ctx, &v.in))
+	v.h.runHandler(v.own, v.h.requestOf(ctx, &v.in))
 	if v.own.streams != nil {
 		return unshared
 	}

@@ -79,7 +79,7 @@ func TestEachInputHasItsOwnPage(t *testing.T) {
 			got = serve(h, r)
 		}
 		require.Equal(t, "hit", got.status, i)
-		require.Equal(t, "X-A, X-B, Accept", got.header.Get("Vary"))
+		require.Equal(t, "X-A, X-B, Accept, Accept-Language", got.header.Get("Vary"))
 		require.False(t, seen[got.body], "change %d has got another page: %s", i, got.body)
 		seen[got.body] = true
 	}
@@ -235,13 +235,13 @@ func TestSchedule_W7_TheHeadersOfAnOuterLayerStayWithTheirVisitor(t *testing.T) 
 func TestAPageThatVariesByAnUnnamedHeader(t *testing.T) {
 	s := newShop(t)
 	h := s.page(Options{}, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Vary", "accept-language")
-		fmt.Fprint(w, r.Header.Get("Accept-Language"))
+		w.Header().Set("Vary", "x-language")
+		fmt.Fprint(w, r.Header.Get("X-Language"))
 	})
-	require.Equal(t, "de[0]", warm(h, "/", "Accept-Language", "de").body)
+	require.Equal(t, "de[0]", warm(h, "/", "X-Language", "de").body)
 	require.Equal(t, "hit", warm(h, "/").status)
-	require.Equal(t, "ru[0]", get(h, "/", "Accept-Language", "ru").body)
-	s.warnsOnce("Accept-Language")
+	require.Equal(t, "ru[0]", get(h, "/", "X-Language", "ru").body)
+	s.warnsOnce("X-Language")
 }
 
 // W8: 1 Ann passes a check of access around the page. 2 A proxy keeps the response. 3 A guest asks the proxy.

@@ -136,7 +136,8 @@ func TestSearchPathForEachCaller(t *testing.T) {
 	require.EqualValues(t, 1, opened.Load())
 }
 
-func TestPresentTimeAsArgument(t *testing.T) {
+// Q44: 1 A loader selects a token that has not expired, and passes the present time. 2 The token expires. 3 Its value is a hit.
+func TestSchedule_Q44_ATimeFromTheClockIsNotCached(t *testing.T) {
 	w := smallWorld(t).Start()
 	p := newProgram(t, w, w.Admin, client.Options{})
 	const before, below = "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::timestamptz", "SELECT name FROM author WHERE id = 1 AND 0 < $1::int8"
@@ -151,13 +152,16 @@ func TestPresentTimeAsArgument(t *testing.T) {
 		{below, func(now time.Time) any { return now.Unix() }},
 		{below, func(now time.Time) any { return now.UnixMilli() }},
 	} {
-		require.True(t, p.isCached(p.cacheWith(c.statement, func(int) []any { return []any{c.arg(time.Now())} }), 424242, "Ann"))
+		require.False(t, p.isCached(p.cacheWith(c.statement, func(int) []any { return []any{c.arg(time.Now())} }), 424242, "Ann"))
 		p.requireWarning(i+1, "compare it outside the cache")
 		inID := p.cacheWith(c.statement, func(id int) []any { return []any{c.arg(time.Unix(int64(id), 0))} })
 		require.True(t, p.isCached(inID, int(time.Now().Unix()), "Ann"))
 		p.requireWarning(i+1, "argument $1")
 	}
 	require.NotContains(t, p.log.String(), "424242")
+
+	yesterday := func(int) []any { return []any{time.Now().UTC().Add(-24*time.Hour - 5*time.Nanosecond)} }
+	require.False(t, p.isCached(p.cacheWith(before, yesterday), 1, "Ann"), "it has lost its monotonic reading")
 
 	strict := newProgram(t, w, w.Admin, client.Options{Strict: true})
 	_, err := strict.cacheWith(before, func(int) []any { return []any{time.Now().UTC()} }).Get(t.Context(), 1)
@@ -166,4 +170,24 @@ func TestPresentTimeAsArgument(t *testing.T) {
 		_, err = strict.cacheOf("SELECT "+clock).Get(t.Context(), 1)
 		require.ErrorContains(t, err, "compare it outside the cache")
 	}
+}
+
+func TestExplainedTimesAreCached(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec("CREATE TABLE visit (id int PRIMARY KEY, at timestamptz); INSERT INTO visit VALUES (1, clock_timestamp())")
+	w.Start()
+	p := newProgram(t, w, w.Admin, client.Options{Strict: true})
+	const before = "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::timestamptz"
+	midnight := time.Date(2024, 2, 29, 0, 0, 0, 0, time.FixedZone("Kathmandu", 345*60))
+	for _, arg := range []any{midnight, midnight.Add(24*time.Hour - time.Nanosecond), midnight.Format(time.RFC3339)} {
+		p.awaitCached(p.cacheWith(before, func(int) []any { return []any{arg} }), 1, "Ann")
+	}
+	p.awaitCached(cache.New(p.c, "visit", sqlcache.Load(p.db, func(ctx context.Context, q sqlcache.Conn, id int) (string, error) {
+		p.loads.Add(1)
+		var at time.Time
+		if err := q.QueryRowContext(ctx, "SELECT at FROM visit WHERE id = $1", id).Scan(&at); err != nil {
+			return "", err
+		}
+		return textOf(ctx, q, before, at)
+	})), 1, "Ann")
 }

@@ -114,3 +114,12 @@ func (s source) Read() (row []driver.Value, bytes int, err error) {
 	}
 	return row, bytes + overhead*len(row), err
 }
+
+// Values implements track.Decoder.
+func (source) Values(row []driver.Value) []any {
+	values := make([]any, len(row))
+	for i, value := range row {
+		values[i] = value
+	}
+	return values
+}

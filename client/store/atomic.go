@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/plain"
+	"github.com/leasecache/leasecache/client/internal/typed"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -16,14 +18,24 @@ import (
 //
 // If another caller changes the value meanwhile, change runs again with the new one. So it must have no other effects.
 // The calls of one client for one id take turns.
+//
+// Change drops the members of the stored JSON that the type lacks, such as those of a newer release, and warns once. To keep them,
+// give each struct the field Rest jsontext.Value `json:",embed"`.
 func (s *Store[K, V]) Change(ctx context.Context, id K, change func(value *V) error) (none V, _ error) {
 	key, err := s.space.keyToWrite(ctx, id)
 	if err != nil {
 		return none, err
 	}
 	return s.atomically(ctx, key, func(old *item, value *V) (bool, error) {
+		var dropped string
+		if old != nil {
+			dropped = typed.DroppedMember(&s.format, old.data, old.flags, value)
+		}
 		if err := change(value); err != nil {
 			return false, ownError{err}
+		}
+		if dropped != "" { // even a strict client must get through a deploy
+			_ = s.space.hooks.Warnings.Warn(warning.DroppedMember, s.space.name, fmt.Errorf("its name is %q", dropped))
 		}
 		it, err := s.encode(*value)
 		if err != nil {

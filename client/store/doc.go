@@ -1,5 +1,10 @@
 // Package store keeps values that are no copies of rows in a Leasecache cluster: carts, sessions, counters and locks.
 //
+//	type Cart struct {
+//		Items []int64
+//		Rest  jsontext.Value `json:",embed"` // keeps the fields of other releases
+//	}
+//
 //	carts := store.New[int64, Cart](c, "cart", time.Hour)
 //	cart, err := carts.Change(ctx, 7, func(cart *Cart) error {
 //		cart.Items = append(cart.Items, 42)

@@ -3,6 +3,7 @@ package store_test
 import (
 	"context"
 	"database/sql"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"log"
@@ -13,7 +14,10 @@ import (
 )
 
 func Example() {
-	type Cart struct{ Items []int64 }
+	type Cart struct {
+		Items []int64
+		Rest  jsontext.Value `json:",embed"` // keeps the fields of other releases
+	}
 
 	c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})
 	if err != nil {
@@ -33,7 +37,10 @@ func Example() {
 }
 
 func ExampleStore_Sliding() {
-	type Session struct{ User int64 }
+	type Session struct {
+		User int64
+		Rest jsontext.Value `json:",embed"` // keeps the fields of other releases
+	}
 
 	c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})
 	if err != nil {

@@ -22,7 +22,8 @@ const AnnouncementKey = "sql:schema"
 // MarkerPrefix begins the announcement and the markers, behind the namespace.
 const MarkerPrefix = "sql:"
 
-// SessionPrefix begins a part that names the role and settings with which a loader has run its queries. No such key is
+// SessionPrefix begins a part that names the role and settings with which a loader has run its queries, or its build and
+// statements. No such key is
 // ever stored, so a client of 0.15.0 loads that value again.
 const SessionPrefix = MarkerPrefix + "="
 

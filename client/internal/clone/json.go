@@ -51,13 +51,14 @@ func (all jsonPlans) of(t reflect.Type) *plan {
 		return all[t]
 	case t == timeType:
 		return &plan{look: keepsTime}
-	case t == reflect.TypeFor[json.Number](), hasJSONMethods(t):
+	case t == reflect.TypeFor[json.Number](), typeinfo.HasJSONMethods(t):
 		return unknown
-	case hasTextMethods(t):
-		if !IsFlat(t) || !t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) { // JSON calls that of a pointer only at some places
+	case typeinfo.HasTextMethods(t):
+		textOf := typeinfo.TextOf(t)
+		if !IsFlat(t) || textOf == nil {
 			return unknown
 		}
-		return &plan{look: keepsOwnText}
+		return &plan{look: func(v reflect.Value) bool { return keepsOwnText(v, textOf) }}
 	case t.Kind() <= reflect.Float64:
 		return nil
 	case t.Kind() == reflect.String:
@@ -91,28 +92,6 @@ func isNil(v reflect.Value) bool {
 	return (kind == reflect.Pointer || kind == reflect.Interface || kind == reflect.Slice || kind == reflect.Map) && v.IsNil()
 }
 
-// The names are constants, or the linker would keep all methods of the program.
-func hasJSONMethods(t reflect.Type) bool {
-	_, a := reflect.PointerTo(t).MethodByName("MarshalJSON")
-	_, b := reflect.PointerTo(t).MethodByName("MarshalJSONTo")
-	_, c := reflect.PointerTo(t).MethodByName("UnmarshalJSON")
-	_, d := reflect.PointerTo(t).MethodByName("UnmarshalJSONFrom")
-	return a || b || c || d
-}
-
-func hasTextMethods(t reflect.Type) bool {
-	_, a := reflect.PointerTo(t).MethodByName("MarshalText")
-	_, b := reflect.PointerTo(t).MethodByName("AppendText")
-	_, c := reflect.PointerTo(t).MethodByName("UnmarshalText")
-	return a || b || c
-}
-
-func hasIsZero(t reflect.Type) bool {
-	_, a := t.MethodByName("IsZero")
-	_, b := reflect.PointerTo(t).MethodByName("IsZero")
-	return a || b
-}
-
 // usualTag matches the tags whose meaning is certain.
 var usualTag = regexp.MustCompile(`^(\w[\w.-]*)?(,omitempty|,omitzero)*$`)
 
@@ -130,11 +109,11 @@ func (all jsonPlans) ofStruct(t reflect.Type, names map[string]bool) *plan {
 		switch kind := f.Type.Kind(); {
 		case tag == "-", !f.IsExported() && !f.Anonymous && tag == "":
 			place.plan = dropped
-		case f.Anonymous && kind == reflect.Struct && tag == "" && !hasJSONMethods(f.Type) && !hasTextMethods(f.Type):
+		case f.Anonymous && kind == reflect.Struct && tag == "" && !typeinfo.HasJSONMethods(f.Type) && !typeinfo.HasTextMethods(f.Type):
 			place.plan = all.ofStruct(f.Type, names)
 		case f.Anonymous, !f.IsExported(), !usualTag.MatchString(tag), names[name]:
 			return unknown
-		case strings.Contains(options, "omitzero") && f.Type != timeType && hasIsZero(f.Type):
+		case strings.Contains(options, "omitzero") && f.Type != timeType && typeinfo.HasIsZero(f.Type):
 			return unknown
 		default:
 			names[name] = true
@@ -197,9 +176,9 @@ func keepsTime(v reflect.Value) bool {
 }
 
 // keepsOwnText takes a flat value that encodes itself as a text, such as a UUID.
-func keepsOwnText(v reflect.Value) bool {
+func keepsOwnText(v reflect.Value, textOf func(any) ([]byte, error)) bool {
 	defer func() { _ = recover() }() // the caller's decoding reports it
-	text, err := v.Addr().Interface().(encoding.TextMarshaler).MarshalText()
+	text, err := textOf(v.Addr().Interface())
 	is := reflect.New(v.Type())
 	decoder, ok := is.Interface().(encoding.TextUnmarshaler)
 	return ok && err == nil && utf8.Valid(text) && decoder.UnmarshalText(text) == nil && is.Elem().Equal(v)

@@ -1,8 +1,10 @@
 package clone
 
 import (
+	"bytes"
 	"database/sql"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math/big"
@@ -44,6 +46,47 @@ func (s *sometimes) UnmarshalText(text []byte) error {
 	return err
 }
 
+// The next types have the methods in each combination in which JSON may prefer one of them. Only one of their methods keeps a number.
+type (
+	marshals     int8
+	appends      int8
+	appendsWrong struct{ marshals }
+	appendsRight struct{ appends }
+	marshalsOwn  struct {
+		appends
+		IsGuest bool
+	}
+	appendsByPointer struct{ marshals }
+	writesTokens     struct{ marshals }
+	readsTokens      struct{ marshals }
+	hasBinary        struct{ marshals }
+)
+
+func (n marshals) MarshalText() ([]byte, error)       { return fmt.Append(nil, int(n)), nil }
+func (n *marshals) UnmarshalText(text []byte) error   { return json.Unmarshal(text, (*int8)(n)) }
+func (n appends) AppendText(b []byte) ([]byte, error) { return fmt.Append(b, int(n)), nil }
+func (n *appends) UnmarshalText(text []byte) error    { return json.Unmarshal(text, (*int8)(n)) }
+
+func (appendsWrong) AppendText(b []byte) ([]byte, error)      { return append(b, '0'), nil }
+func (*appendsByPointer) AppendText(b []byte) ([]byte, error) { return append(b, '0'), nil }
+func (appendsRight) MarshalText() ([]byte, error)             { return []byte("0"), nil }
+func (writesTokens) MarshalJSONTo(e *jsontext.Encoder) error {
+	return e.WriteToken(jsontext.String("0"))
+}
+func (*readsTokens) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
+func (hasBinary) MarshalBinary() ([]byte, error)                 { return []byte("0"), nil }
+func (hasBinary) AppendBinary(b []byte) ([]byte, error)          { return append(b, '0'), nil }
+func (hasBinary) String() string                                 { return "0" }
+
+func (m marshalsOwn) MarshalText() ([]byte, error) {
+	return m.appends.AppendText([]byte(map[bool]string{true: "guest"}[m.IsGuest]))
+}
+
+func (m *marshalsOwn) UnmarshalText(text []byte) error {
+	text, m.IsGuest = bytes.CutPrefix(text, []byte("guest"))
+	return m.appends.UnmarshalText(text)
+}
+
 type small int
 
 func (s small) IsZero() bool { return s < 2 }
@@ -76,6 +119,7 @@ var leaves = []any{
 	false, 0, int8(0), uint64(0), float32(0), 0.0, "", []byte{}, [2]byte{}, time.Time{}, time.Second, json.Number(""),
 	json.RawMessage{}, net.IP{}, big.Int{}, sql.NullString{}, sql.NullTime{}, code(""), sometimes(0), small(0),
 	new(embedding), shadowing{}, optional{}, private{note: nil}, tree{}, []any{}, []error{},
+	marshals(0), appends(0), appendsWrong{}, appendsRight{}, marshalsOwn{}, appendsByPointer{}, writesTokens{}, readsTokens{}, hasBinary{},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -158,7 +202,7 @@ func randomize(r *rand.Rand, v reflect.Value, depth int) {
 func TestThroughJSONEqualsDecoding(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	copied, all := 0, 0
-	for range 3000 {
+	for range 4000 {
 		typ := randomType(r, r.IntN(4))
 		p := jsonPlans{}.of(typ)
 		for range 10 {

@@ -21,7 +21,7 @@ func (r *Recorder) AddSession(session string) {
 // learnSessions takes the parts of a load.
 func (s *Source) learnSessions(all parts.List) {
 	for key := range all {
-		if session, isSession := strings.CutPrefix(key, reserved.SessionPrefix); isSession {
+		if session, isSession := strings.CutPrefix(key, reserved.SessionPrefix); isSession && !s.statements.learn(session) {
 			s.sessions.LoadOrStore(session, nil)
 		}
 	}
@@ -30,6 +30,9 @@ func (s *Source) learnSessions(all parts.List) {
 // lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases.
 // Still, a client loads one value of each kind, which shows a database that the loader opens only then.
 func (s *Source) lacksSession(session string) bool {
+	if build, digest, namesStatements := strings.Cut(session, buildSeparator); namesStatements {
+		return s.statements.lack(build, digest)
+	}
 	if _, has := s.sessions.Load(session); has {
 		return false
 	}

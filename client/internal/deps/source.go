@@ -37,6 +37,8 @@ type Source struct {
 
 	database atomic.Value // the Database of its last load with cached queries
 	sessions sync.Map     // those that its values have had; see AddSession
+
+	statements ranStatements
 }
 
 // Recording returns a loader that calls load, and adds to each value the parts that load has read. checked has the

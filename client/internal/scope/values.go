@@ -17,8 +17,10 @@ func IsPlumbing(key, value any) bool {
 
 // IsOfProgram reports whether a value of a context is the program's own, such as its tenant or its transaction.
 func IsOfProgram(key, value any) bool {
-	const client = "github.com/leasecache/leasecache/client"
+	return value != nil && !isOfClient(key) && !IsPlumbing(key, value)
+}
+
+func isOfClient(key any) bool {
 	from := typeinfo.PackageOf(key)
-	isOfClient := strings.HasPrefix(from, client) && !strings.HasSuffix(from, "_test")
-	return value != nil && !isOfClient && !IsPlumbing(key, value)
+	return strings.HasPrefix(from, "github.com/leasecache/leasecache/client") && !strings.HasSuffix(from, "_test")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/clone"
 	"github.com/leasecache/leasecache/client/internal/compare"
 	"github.com/leasecache/leasecache/client/internal/exact"
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/packed"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -36,14 +37,14 @@ func Encode[V any](f *Format, value *V) (e Encoded[V], _ *warning.Cause, err err
 		*decoded, err = Decode[V](f, body, 0)
 	}
 	if err != nil {
-		return e, warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
+		return e, warning.Unencodable, withLikelyCause[V](f, fmt.Errorf("%w: %w", ErrCodec, err))
 	}
 	if f.AnyLoss {
 		return pack(f, body, nil, decoded), nil, nil
 	}
 	switch lost, retyped := compare.Values(value, decoded, f.LossyFields); {
 	case lost != nil:
-		return e, warning.LostData, lost
+		return e, warning.LostData, withLikelyCause[V](f, lost)
 	case f.HasFingerprint && f.IsJSON():
 		if e, err = packExactly(f, body, value, decoded, retyped); err != nil {
 			return Encoded[V]{}, warning.ChangedForm, err
@@ -53,6 +54,21 @@ func Encode[V any](f *Format, value *V) (e Encoded[V], _ *warning.Cause, err err
 		return pack(f, body, nil, decoded), warning.ChangedType, retyped
 	}
 	return pack(f, body, nil, decoded), nil, nil
+}
+
+// withLikelyCause takes the error of a value that does not come back.
+func withLikelyCause[V any](f *Format, err error) error {
+	if !f.IsJSON() {
+		return err
+	}
+	t := typeinfo.WithIgnoredMarshalText(reflect.TypeFor[V]())
+	if t == nil {
+		return err
+	}
+	return &warning.Cured{
+		Err:  fmt.Errorf("%w; JSON encodes %v with the method AppendText of an embedded field, and not with its MarshalText", err, t),
+		Cure: fmt.Sprintf("give %v a method AppendText of its own", t),
+	}
 }
 
 func pack[V any](f *Format, body, repairs []byte, decoded *V) Encoded[V] {

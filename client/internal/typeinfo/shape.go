@@ -21,7 +21,7 @@ func Shape(t reflect.Type, codec string) string {
 		}
 		open = append(open, t)
 		defer func() { open = open[:len(open)-1] }()
-		if DecodesItself(t) {
+		if isNamedInShape(t) {
 			text = t.Name() + "="
 		}
 		switch t.Kind() {
@@ -48,7 +48,7 @@ func Shape(t reflect.Type, codec string) string {
 		for _, f := range fieldsOf(structs[i], codec) {
 			if f.IsExported() || f.Anonymous {
 				fmt.Fprintf(&text, "%s %t %s %q;", f.Name, f.Anonymous, name(f.Type), f.Tag)
-			} else if !DecodesItself(structs[i]) { // the inside of time.Time may change with Go
+			} else if !isNamedInShape(structs[i]) { // the inside of time.Time may change with Go
 				text.WriteString(f.Name + ";")
 			}
 		}

@@ -2,22 +2,10 @@
 package typeinfo
 
 import (
-	"encoding"
-	"encoding/gob"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"sync"
 )
-
-// DecodesItself reports whether a codec leaves the decoding of a type to its methods.
-func DecodesItself(t reflect.Type) bool {
-	switch reflect.Zero(reflect.PointerTo(t)).Interface().(type) {
-	case json.Unmarshaler, encoding.TextUnmarshaler, encoding.BinaryUnmarshaler, gob.GobDecoder:
-		return true
-	}
-	return false
-}
 
 // Pointee returns the type behind any number of pointers.
 func Pointee(t reflect.Type) reflect.Type {

@@ -17,12 +17,12 @@ import (
 type Cause struct {
 	Name    string // in client.Stats.Warnings, and in metrics
 	Message string
-	Cure    string // empty if each detail is a *Cured
+	Cure    string // for a detail that is no *Cured
 }
 
-// cure returns what to do about one case.
-func (c *Cause) cure(detail error) string {
-	if cured, ok := errors.AsType[*Cured](detail); ok && c.Cure == "" {
+// CureOf returns what to do about one case.
+func (c *Cause) CureOf(detail error) string {
+	if cured, ok := errors.AsType[*Cured](detail); ok {
 		return cured.Cure
 	}
 	return c.Cure
@@ -55,14 +55,16 @@ var (
 	NoTenant = &Cause{"no tenant", "a write lacks the tenant of its values",
 		"write through Cache.Tenant, and name further values with Cache.Also"}
 	IDSpelling = &Cause{"id spelling", "an id has other spellings, whose writes would not reach its value, so that is not cached",
-		"pass cache.Normalize to cache.New"}
+		"pass cache.Normalize to cache.New: with strings.ToLower if the database ignores case, and otherwise with a function that returns its argument"}
+	DroppedMember = &Cause{"dropped member", "Change drops a member of a stored value, because the type has no field for it",
+		"unless you have removed that field on purpose, give each struct the field Rest jsontext.Value `json:\",embed\"`"}
 	NullableID = &Cause{"nullable id", "no rule of a follower can name the key of an id with a nullable type, so its value is not cached",
-		"use the plain string, number or time as the id, such as the field String of a pgtype.Text"}
+		"use the plain string, number or time as the id, such as the field String of a pgtype.Text, or a pointer to it if it may be NULL"}
 	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so its value is not cached",
 		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
-	TimeArgument = &Cause{"time argument", "a loader of sqlcache seems to pass the present time to a statement, but its value does not end when time passes",
+	TimeArgument = &Cause{"time argument", "a loader of sqlcache passes a time that may come from the clock, so its value is not cached",
 		"load the expiry and compare it outside the cache, or put the rounded time into the id"}
 	SeldomHits = &Cause{"seldom hits", "a cached query seldom hits, so it runs directly until caching pays again",
 		"none is needed; `leasectl follow explain` shows whether it could depend on fewer rows"}
@@ -136,7 +138,7 @@ func (l *Log) Warn(cause *Cause, kind string, detail error) error {
 	}
 	l.mu.Unlock()
 	if first {
-		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "error", detail, "cure", cause.cure(detail))
+		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "error", detail, "cure", cause.CureOf(detail))
 	}
 	return l.Count(cause, kind, detail)
 }
@@ -149,7 +151,7 @@ func (l *Log) Count(cause *Cause, kind string, detail error) error {
 	if !l.Strict {
 		return nil
 	}
-	return fmt.Errorf("%w: kind %q: %s: %w; %s", ErrStrict, kind, cause.Message, detail, cause.cure(detail))
+	return fmt.Errorf("%w: kind %q: %s: %w; %s", ErrStrict, kind, cause.Message, detail, cause.CureOf(detail))
 }
 
 // Counts returns the number of warnings by the name of their cause.

@@ -53,7 +53,7 @@ func (c conn) Query(ctx context.Context, sql string, all ...any) (_ pgx.Rows, er
 			return nil, err
 		}
 		fields = slices.Clone(loaded.sent.FieldDescriptions())
-		return source{loaded.sent}, nil
+		return source{loaded.sent, fields}, nil
 	})
 	if err != nil {
 		return failedRows{err: err}, err

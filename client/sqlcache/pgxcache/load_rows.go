@@ -14,7 +14,10 @@ import (
 )
 
 // source implements track.Source.
-type source struct{ rows pgx.Rows }
+type source struct {
+	rows   pgx.Rows
+	fields []pgconn.FieldDescription
+}
 
 func (s source) Read() (row [][]byte, size int, _ error) {
 	const overhead = 32 // of a value
@@ -31,6 +34,18 @@ func (s source) Read() (row [][]byte, size int, _ error) {
 func (s source) Close() error {
 	s.rows.Close()
 	return s.rows.Err()
+}
+
+// Values implements track.Decoder. It may not use the connection's types, because the rows may be closed.
+func (s source) Values(row [][]byte) (values []any) {
+	types := defaultTypeMaps.Get().(*pgtype.Map)
+	defer defaultTypeMaps.Put(types)
+	for i, field := range s.fields {
+		if value, err := decodeValue(types, field, row[i]); err == nil {
+			values = append(values, value)
+		}
+	}
+	return values
 }
 
 // loadedRows are the feed of a loader's statement. They hold its connection until they are closed.

@@ -129,20 +129,20 @@ func (r *rows) decodeRow() (values []any, err error) {
 	}
 	values = make([]any, len(r.row))
 	for i, field := range r.fields {
-		if values[i], err = r.decode(field, r.row[i]); err != nil {
+		if values[i], err = decodeValue(r.types, field, r.row[i]); err != nil {
 			return nil, err
 		}
 	}
 	return values, nil
 }
 
-func (r *rows) decode(field pgconn.FieldDescription, raw []byte) (any, error) {
-	typ, known := r.types.TypeForOID(field.DataTypeOID)
+func decodeValue(types *pgtype.Map, field pgconn.FieldDescription, raw []byte) (any, error) {
+	typ, known := types.TypeForOID(field.DataTypeOID)
 	switch {
 	case raw == nil:
 		return nil, nil
 	case known:
-		return typ.Codec.DecodeValue(r.types, field.DataTypeOID, field.Format, raw)
+		return typ.Codec.DecodeValue(types, field.DataTypeOID, field.Format, raw)
 	case field.Format == pgx.TextFormatCode:
 		return string(raw), nil
 	}

@@ -49,8 +49,9 @@ type query struct {
 	lender    Lender // replaces conn if that is a stand-in
 	statement *statement
 
-	inPage   bool   // the handler of a cached page has called
-	key      string // empty unless it can be cached
+	given    context.Context // the program's. A query that cannot be cached concerns a page only if this is the request's
+	inPage   bool            // the handler of a cached page has called
+	key      string          // empty unless it can be cached
 	plan     admission.Plan
 	admitted time.Time // after the look at the barriers, because a copy must have all that they have confirmed
 }
@@ -59,21 +60,26 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	if q.statement.IsQuery {
 		q.conn.resolveState(ctx)
 	}
+	q.given, ctx = ctx, scope.Adopt(ctx)
 	around := scope.Of(ctx)
 	q.inPage = around.IsPage()
 	needsPresentRows := around != nil && !q.inPage // as a loader of a typed cache does, or a write function
 	if q.statement.kind == nil || needsPresentRows || ctx.Err() != nil {
-		return q.pass(ctx)
+		return q.pass(q.given)
 	}
 	if spent := q.conn.connector.barriers.TakeDatabaseTime(); spent != 0 {
 		q.statement.kind.payoff.AddOverhead(spent)
 	}
 	cause := q.admit(ctx)
 	if cause == client.MissSession && q.conn.isStandIn() { // another connection may have the statement's session
-		return q.runOnConn(ctx)
+		return q.runOnConn(q.given)
 	}
 	if cause == "" {
 		return q.get(ctx)
+	}
+	switch cause {
+	case client.MissRefused, client.MissTransaction, client.MissSession, client.MissBypassed: // another rendering would have no part either
+		ctx = q.given
 	}
 	began := time.Now()
 	rows, err := q.pass(ctx)

@@ -1,7 +1,10 @@
 package track
 
 import (
+	"encoding/hex"
+	"hash"
 	"slices"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -9,13 +12,13 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran map[string]bool, hash hash.Hash, readings []time.Time, database, catalog, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q11: a probe's result outlives its markers").In(probed.key).Replace(p.parts, "").Args("-test.run=Q11_Probes")
-	mutant.New("Q1: a value is cached without a query").In((*Load).checkRan).Never(!ran).
+	mutant.New("Q1: a value is cached without a query").In((*Load).noteStatements).Never(len(ran) == 0).
 		Args("-test.run=Q3_")
 	mutant.New("Q4: a replica is read").In(Pool.begin).Replace(sqldeps.Begin+further, "BEGIN"+further).
 		Args("-test.run=Q4_")
@@ -37,6 +40,11 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q16_")
 	mutant.New("Q39: a value does not name its session").In((*Load).depend).Skip(func() { l.recorder.AddSession(d.loader) }).
 		Args("-test.run=Q39_")
+	mutant.New("Q43: a value does not name its statements").In((*Load).noteStatements).
+		Skip(func() { l.recorder.AddStatements(hex.EncodeToString(hash.Sum(nil)[:8])) }).Args("-test.run=Q43_")
+	mutant.New("Q43: a load that ended at an empty result vouches for all values").In((*Load).noteStatements).Replace(ran[text], false).
+		Args("-test.run=Q43_")
+	mutant.New("Q44: a value outlives the time in its statement").In((*Load).checkTimes).Never(len(readings) > 0).Args("-test.run=Q44_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(slices.ContainsFunc(replies, w.isReply)).
 		Args("-test.run=Q7_|Q9_Names")
 }

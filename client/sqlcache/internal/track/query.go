@@ -18,14 +18,18 @@ type Source[Row any] interface {
 	Close() error
 }
 
+// Decoder is a Source of a loader. Values returns at least the times, numbers and texts of a row that Read has returned.
+type Decoder[Row any] interface{ Values(Row) []any }
+
 // Rows are the result of a loader's statement. The loader holds a connection only until they are closed, so nested loaders need no second one.
 //
 // Without a transaction, the server releases a statement's locks once it has sent the last row. So Rows reads ahead, and commits at that point:
 //
 //	1: a loader has open rows of a table. 2: ALTER TABLE waits for their lock. 3: the loader's next query waits behind ALTER TABLE.
 type Rows[Row any] struct {
-	load *Load
-	tx   transaction // without a Conn if the value is not cached
+	load   *Load
+	digest string      // of the statement; empty for the connector
+	tx     transaction // without a Conn if the value is not cached
 
 	mu     sync.Mutex
 	source Source[Row] // nil once it has ended
@@ -33,7 +37,8 @@ type Rows[Row any] struct {
 	ahead  []sizedRow[Row]
 	bytes  int // in ahead
 	closed bool
-	took   time.Duration // in the driver
+	kept   *keptRows[Row] // nil before the first row
+	took   time.Duration  // in the driver
 }
 
 type sizedRow[Row any] struct {
@@ -52,18 +57,24 @@ type Runner[Row any] func(on Conn, text string) (Source[Row], error)
 
 // Query runs a statement. Whatever goes wrong before that only keeps the value out of the cache.
 func Query[Row any](ctx context.Context, l *Load, text string, args []any, run Runner[Row]) (*Rows[Row], error) {
+	var digest string
+	if !l.borrowed() {
+		digest = textDigest(text)
+	}
 	l.mu.Lock()
-	l.ran = true
+	if digest != "" {
+		l.noteStatement(digest, false)
+	}
 	err, ended := l.problem, l.open == nil
 	l.mu.Unlock()
 	if ended {
 		return nil, ErrEnded
 	}
-	r := &Rows[Row]{load: l}
+	r := &Rows[Row]{load: l, digest: digest}
 	began := r.start(ctx, text, args, err, !l.twoSteps.Load(), run)
 	if l.needsTransaction(ctx, r.tx, r.err) {
 		r.tx.Release()
-		r = &Rows[Row]{load: l}
+		r = &Rows[Row]{load: l, digest: digest}
 		began = r.start(ctx, text, args, nil, false, run)
 	}
 	if !began {
@@ -165,11 +176,31 @@ func (r *Rows[Row]) read() {
 	r.took += time.Since(began)
 	switch err {
 	case nil:
+		r.keep(row, bytes+overhead)
 		r.ahead, r.bytes = append(r.ahead, sizedRow[Row]{row, bytes + overhead}), r.bytes+bytes+overhead
 	case io.EOF:
 		r.endStatement(r.source.Close())
 	default:
 		r.endStatement(cmp.Or(err, r.source.Close()))
+	}
+}
+
+// keep lets later statements of a loader use the times in a row.
+func (r *Rows[Row]) keep(row Row, bytes int) {
+	decoder, isOfLoader := r.source.(Decoder[Row])
+	if !isOfLoader {
+		return
+	}
+	l := r.load
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.kept == nil {
+		r.kept = &keptRows[Row]{decoder: decoder}
+		l.results = append(l.results, r.kept)
+		l.noteStatement(r.digest, true)
+	}
+	if l.keptBytes += bytes; l.keptBytes <= maxKeptBytes {
+		r.kept.rows = append(r.kept.rows, row)
 	}
 }
 

@@ -79,6 +79,36 @@ test('a value that cannot be decoded is loaded again', async () => {
   assert.deepEqual([await cache.get('compressed', () => 1), await raw('mg compressed f')], [1, `HD f${1 << 29}`])
 })
 
+test('the types that JSON lacks come back from a miss and from a hit', async () => {
+  const at = new Date('2030-01-02T03:04:05.678Z')
+  const values = [
+    at, Buffer.from([0, 255]), new Set([1, at]), new Map([[at, new Set([2n])]]), -(2n ** 70n), Infinity, -Infinity, NaN,
+    { text: at.toJSON(), like: { type: 'Buffer', data: [1] }, 7: at, none: null, rows: [{ at }, {}, { at, n: NaN }] },
+    [...Array(300).keys(), at],
+  ]
+  for (const [i, value] of values.entries()) {
+    assert.deepEqual(await cache.get(`typed:${i}`, () => value), value)
+    assert.deepEqual(await cache.get(`typed:${i}`, () => 'loaded'), value)
+  }
+  const others = () => ({ gone: undefined, method() {}, url: new URL('http://shop.example/'), list: [undefined, at], at })
+  assert.deepEqual(await cache.get('others', others), { url: 'http://shop.example/', list: [null, at], at })
+})
+
+test('a value without these types is plain JSON, and so is one with the option', async () => {
+  assert.deepEqual(await cache.get('simple', () => ({ id: 1 })), { id: 1 })
+  assert.equal(await raw('mg simple s'), 'HD s8')
+  assert.deepEqual(await cache.get('plain', () => [new Date(0)], { plain: true }), ['1970-01-01T00:00:00.000Z'])
+  assert.equal(await raw('mg plain s'), 'HD s28')
+  assert.deepEqual(await cache.get('plain', () => 'loaded', { plain: true }), ['1970-01-01T00:00:00.000Z'])
+})
+
+test('a value of a program that has kept no types is loaded again if it may have had one', async () => {
+  await raw('ms older 26\r\n"1970-01-01T00:00:00.000Z"')
+  assert.deepEqual([await cache.get('older', () => new Date(0)), await cache.get('older', () => 'again')], [new Date(0), new Date(0)])
+  await raw('ms older 8\r\n{"id":1}')
+  assert.deepEqual(await cache.get('older', () => 'loaded'), { id: 1 })
+})
+
 test('reads inside a function bypass the cache', async () => {
   await cache.get('part', () => 'old')
   /** @type {Promise<string> | undefined} */

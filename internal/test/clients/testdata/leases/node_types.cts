@@ -7,11 +7,14 @@ type Document = string | number | null | Document[] | { [key: string]: Document 
 interface Row { id: number; at: Date; note?: string; ends: Date | null; extra: any; total(): number }
 
 export type Checks = AllTrue<[
-  Same<Cached<Row | undefined>, { id: number; at: string; note?: string; ends: string | null; extra: any } | null>,
-  Same<Cached<(Date | undefined)[]>, (string | null)[]>,
-  Same<Cached<[number, Date]>, [number, string]>,
-  Same<Cached<Buffer>, { type: 'Buffer'; data: number[] }>,
-  Same<Cached<Map<string, number>>, {}>,
+  Same<Cached<Row | undefined>, { id: number; at: Date; note?: string; ends: Date | null; extra: any } | null>,
+  Same<Cached<Row | undefined, true>, { id: number; at: string; note?: string; ends: string | null; extra: any } | null>,
+  Same<Cached<(Date | undefined)[]>, (Date | null)[]>,
+  Same<Cached<[bigint, URL]>, [bigint, string]>,
+  Same<Cached<Buffer>, Buffer>,
+  Same<Cached<Buffer, true>, { type: 'Buffer'; data: number[] }>,
+  Same<Cached<Map<string, Set<URL>>>, Map<string, Set<string>>>,
+  Same<Cached<Map<string, number>, true>, {}>,
   Same<Cached<void>, null>,
   Same<Cached<any>, any>,
   Same<Cached<unknown>, unknown>,
@@ -19,7 +22,9 @@ export type Checks = AllTrue<[
 
 export async function read(cache: Leasecache, rows: Row[], document: Document): Promise<Document> {
   const row = await cache.get('row', async () => rows.at(0))
-  // @ts-expect-error a Date comes back as a string
   row?.at.getFullYear()
+  const plain = await cache.get('row', async () => rows.at(0), { plain: true })
+  // @ts-expect-error a Date comes back as a string
+  plain?.at.getFullYear()
   return cache.get('document', () => document)
 }

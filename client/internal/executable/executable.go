@@ -1,4 +1,5 @@
-package pagecache
+// Package executable identifies the running program.
+package executable
 
 import (
 	"crypto/rand"
@@ -8,9 +9,9 @@ import (
 	"sync"
 )
 
-// executable stands for the running program, so that a new release does not confirm the pages of an old one. If the program cannot be
-// read, the process shares its pages with no other.
-var executable = sync.OnceValue(func() string {
+// Digest stands for the running program, so that a new release does not take the pages and values of an old one. If the program
+// cannot be read, the process shares them with no other.
+var Digest = sync.OnceValue(func() string {
 	name, _ := os.Executable()                              // after an error, the empty name cannot be opened
 	for _, path := range []string{"/proc/self/exe", name} { // a deploy may have replaced the second
 		if digest, err := digestOf(path); err == nil {

@@ -1,0 +1,55 @@
+package deps
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/client/internal/executable"
+)
+
+// The key of a typed cache lacks the statements of a loader of sqlcache, and they are known only once it has run:
+//
+//	1: a release adds a condition to a statement. 2: it gets the values of the release before.
+//
+// So a value names its build and its statements in a part, and counts if either of them is the reader's own. The build keeps the
+// hits of a new instance, and the statements keep those of another release or program. A value without that part counts too.
+//
+// The part has the form of a session. So a client of 0.16.0 loads such a value again, and does not look for a key.
+
+const (
+	buildSeparator = "#"
+	// maxStatements limits the memory for a loader that makes its statements at run time.
+	maxStatements = 1024
+)
+
+// Build returns the name of this program's build. The first call reads the executable.
+var Build = sync.OnceValue(func() string { return fmt.Sprintf("%.8x", executable.Digest()) })
+
+// AddStatements takes a digest of all statements of a load.
+func (r *Recorder) AddStatements(digest string) { r.AddSession(Build() + buildSeparator + digest) }
+
+// ranStatements has the digests that the values of a Source have had.
+type ranStatements struct {
+	digests sync.Map
+	count   atomic.Int64
+}
+
+// learn returns false if a part is a real session.
+func (s *ranStatements) learn(session string) bool {
+	_, digest, ok := strings.Cut(session, buildSeparator)
+	if _, isKnown := s.digests.Load(digest); ok && !isKnown && s.count.Add(1) <= maxStatements {
+		s.digests.Store(digest, nil)
+	}
+	return ok
+}
+
+// lack reports whether a value with this build and digest may be from other statements.
+func (s *ranStatements) lack(build, digest string) bool {
+	if build == Build() {
+		return false
+	}
+	_, hasRun := s.digests.Load(digest)
+	return !hasRun
+}

@@ -1,0 +1,46 @@
+package pagecache
+
+import (
+	"context"
+	"net/http"
+	"runtime/pprof"
+	"sync"
+	"unsafe"
+
+	"github.com/leasecache/leasecache/client/internal/scope"
+)
+
+// A handler runs with profile labels of its own, which the goroutines that it starts inherit. By the address of these labels, a read
+// without the request's context finds its page. Go offers no public way to get that address, but its runtime promises to keep
+// these two functions.
+
+//go:linkname goroutineLabels runtime/pprof.runtime_getProfLabel
+func goroutineLabels() unsafe.Pointer
+
+//go:linkname setGoroutineLabels runtime/pprof.runtime_setProfLabel
+func setGoroutineLabels(unsafe.Pointer)
+
+// running has the context of each handler that is running, by its labels.
+var running sync.Map
+
+func init() { scope.FindPagesWith(findHandler) }
+
+func findHandler() context.Context {
+	if labels := goroutineLabels(); labels != nil {
+		if ctx, ok := running.Load(labels); ok {
+			return ctx.(context.Context)
+		}
+	}
+	return nil
+}
+
+// runHandler puts the labels into the request's context too, because pprof.Do ends by restoring those of its context.
+func (h *handler) runHandler(own *response, r *http.Request) {
+	ctx := pprof.WithLabels(r.Context(), pprof.Labels("page", h.source.Name))
+	defer setGoroutineLabels(goroutineLabels())
+	pprof.SetGoroutineLabels(ctx)
+	labels := goroutineLabels()
+	running.Store(labels, ctx)
+	defer running.Delete(labels)
+	own.run(h.next, r.WithContext(ctx))
+}
