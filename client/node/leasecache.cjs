@@ -452,13 +452,13 @@ const [DATE, BUFFER, SET, MAP, BIGINT, NOT_FINITE] = TYPES.keys()
 
 /** Returns the index in TYPES, and what to store. @param {unknown} original @param {unknown} json the result of its toJSON @returns {[number, unknown] | undefined} */
 function typeOf(original, json) {
-  if (typeof original === 'bigint') return [BIGINT, String(original)]
+  if (typeof original === 'bigint') return [BIGINT, Number.isSafeInteger(json) && json === Number(original) ? json : String(original)]
   if (typeof json === 'number') return Number.isFinite(json) ? undefined : [NOT_FINITE + [Infinity, -Infinity, NaN].findIndex((n) => Object.is(n, json)), null]
   if (typeof original !== 'object') return undefined
-  if (types.isDate(original)) return json === Date.prototype.toJSON.call(original) ? [DATE, json] : undefined
+  if (types.isDate(original)) return json === (Number.isNaN(original.getTime()) ? null : original.toISOString()) ? [DATE, json] : undefined
   if (Buffer.isBuffer(original)) return [BUFFER, Buffer.prototype.toJSON.call(original)]
-  if (types.isSet(json)) return [SET, [...json]]
-  return types.isMap(json) ? [MAP, [...json]] : undefined
+  if (!(types.isSet(json) || types.isMap(json)) || Object.keys(json).length > 0) return undefined // the fields of a subclass stay
+  return [types.isSet(json) ? SET : MAP, [...json]]
 }
 
 /** Reports whether JSON may have been made from one of TYPES. @param {string} json */

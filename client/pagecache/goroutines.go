@@ -7,6 +7,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
@@ -20,7 +21,7 @@ func goroutineLabels() unsafe.Pointer
 //go:linkname setGoroutineLabels runtime/pprof.runtime_setProfLabel
 func setGoroutineLabels(unsafe.Pointer)
 
-// running has the context of each handler that is running, by its labels.
+// running has the context for such reads of each handler that is running, by its labels.
 var running sync.Map
 
 func init() { scope.FindPagesWith(findHandler) }
@@ -40,7 +41,11 @@ func (h *handler) runHandler(own *response, r *http.Request) {
 	defer setGoroutineLabels(goroutineLabels())
 	pprof.SetGoroutineLabels(ctx)
 	labels := goroutineLabels()
-	running.Store(labels, ctx)
+	forAdopted := ctx
+	if deps.RecorderOf(ctx) != nil { // a first request has none
+		forAdopted = scope.ForAdopted(deps.OnlyParts(ctx))
+	}
+	running.Store(labels, forAdopted)
 	defer running.Delete(labels)
 	own.run(h.next, r.WithContext(ctx))
 }

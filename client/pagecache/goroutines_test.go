@@ -3,15 +3,19 @@ package pagecache
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/pprof"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/store"
 )
 
 // A release of Go may change these functions of its runtime, or what goroutines inherit.
@@ -79,7 +83,17 @@ func TestWorkWithoutTheContextKeepsAPageCached(t *testing.T) {
 	s := newShop(t)
 	returned := make(chan struct{})
 	var later sync.WaitGroup
+	counters := store.New[int, int](s.client, "counter", time.Hour)
+	require.NoError(t, counters.Set(t.Context(), 1, 1))
+	uncacheable := []*cache.Cache[int, int]{
+		cache.New(s.client, "failing", func(context.Context, int) (int, error) { return 0, io.EOF }),
+		cache.New(s.client, "of a store", counters.Get),
+		cache.New(s.server.Client(client.Options{Namespace: "other/"}), "other", func(context.Context, int) (int, error) { return 1, nil }),
+	}
 	h := s.page(Options{}, func(http.ResponseWriter, *http.Request) {
+		for _, values := range uncacheable {
+			_, _ = values.Get(context.Background(), 1)
+		}
 		assert.NoError(t, s.products.Invalidate(context.Background(), 2))
 		later.Go(func() {
 			<-returned

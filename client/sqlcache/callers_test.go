@@ -174,7 +174,8 @@ func TestSchedule_Q44_ATimeFromTheClockIsNotCached(t *testing.T) {
 
 func TestExplainedTimesAreCached(t *testing.T) {
 	w := smallWorld(t)
-	w.Exec("CREATE TABLE visit (id int PRIMARY KEY, at timestamptz); INSERT INTO visit VALUES (1, clock_timestamp())")
+	w.Exec(`CREATE TABLE visit (id int PRIMARY KEY, at timestamptz, seconds bigint);
+		INSERT INTO visit VALUES (1, clock_timestamp(), 0), (2, '2024-05-06 07:08:09.123456+00', 1700000007)`)
 	w.Start()
 	p := newProgram(t, w, w.Admin, client.Options{Strict: true})
 	const before = "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::timestamptz"
@@ -182,12 +183,31 @@ func TestExplainedTimesAreCached(t *testing.T) {
 	for _, arg := range []any{midnight, midnight.Add(24*time.Hour - time.Nanosecond), midnight.Format(time.RFC3339)} {
 		p.awaitCached(p.cacheWith(before, func(int) []any { return []any{arg} }), 1, "Ann")
 	}
+	for id, timeOf := range map[int]func(id int64) time.Time{
+		1_700_000_007:               func(id int64) time.Time { return time.Unix(id, 0) },
+		1_700_000_007_123_456:       time.UnixMicro,
+		int(time.Now().Unix() / 60): func(id int64) time.Time { return time.Unix(60*id, 0) },
+	} {
+		p.awaitCached(p.cacheWith(before, func(id int) []any { return []any{timeOf(int64(id))} }), id, "Ann")
+	}
 	p.awaitCached(cache.New(p.c, "visit", sqlcache.Load(p.db, func(ctx context.Context, q sqlcache.Conn, id int) (string, error) {
 		p.loads.Add(1)
 		var at time.Time
 		if err := q.QueryRowContext(ctx, "SELECT at FROM visit WHERE id = $1", id).Scan(&at); err != nil {
 			return "", err
 		}
-		return textOf(ctx, q, before, at)
+		if _, err := textOf(ctx, q, before, at); err != nil {
+			return "", err
+		}
+		var seconds int64
+		if err := q.QueryRowContext(ctx, "SELECT at, seconds FROM visit WHERE id = 2").Scan(&at, &seconds); err != nil {
+			return "", err
+		}
+		for _, arg := range []any{at.Format(time.RFC3339), at.AddDate(0, 0, 30), time.Unix(seconds, 0)} {
+			if _, err := textOf(ctx, q, before, arg); err != nil {
+				return "", err
+			}
+		}
+		return "Ann", nil
 	})), 1, "Ann")
 }

@@ -23,6 +23,7 @@ const maxParts = 1024
 type Recorder struct {
 	recording
 	outer *Recorder // of the loader that has called this one, or nil
+	page  *Recorder // gets all parts; see OnlyParts
 
 	mu     sync.Mutex
 	parts  parts.List
@@ -45,6 +46,12 @@ func RecorderOf(ctx context.Context) *Recorder {
 // WithoutRecorder returns the context for a loader whose reads are no parts.
 func WithoutRecorder(ctx context.Context) context.Context {
 	return context.WithValue(ctx, recorderKey{}, nil)
+}
+
+// OnlyParts returns a context whose reads add their parts to the present recorder. A read that gives no part has no effect on it.
+func OnlyParts(ctx context.Context) context.Context {
+	r := RecorderOf(ctx)
+	return context.WithValue(ctx, recorderKey{}, &Recorder{recording: r.recording, page: r})
 }
 
 func newRecorder(l recording, outer *Recorder, keys []string) *Recorder {
@@ -158,6 +165,7 @@ func (r *Recorder) Add(s *Source, key string, v *base.Value) {
 }
 
 func (r *Recorder) addAll(all parts.List) {
+	r = cmp.Or(r.page, r)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.parts == nil {

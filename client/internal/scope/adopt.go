@@ -15,6 +15,12 @@ var pageFinder atomic.Pointer[func() context.Context]
 // works, or nil.
 func FindPagesWith(find func() context.Context) { pageFinder.Store(&find) }
 
+// ForAdopted takes the context of a page's handler. With the result, a read that cannot be cached leaves the page cached, because it
+// may be background work that the page does not show.
+func ForAdopted(ctx context.Context) context.Context {
+	return enter(ctx, &Scope{isPage: Of(ctx).IsPage(), isAdopted: true})
+}
+
 // Adopt returns the context for a read that can be a part. During a rendering, it adds this client's values of the handler's
 // context if ctx lacks them.
 func Adopt(ctx context.Context) context.Context {

@@ -30,6 +30,8 @@ type Scope struct {
 	cleanup     *cleanup
 	fenceWait   *WaitTime // of the innermost loader or write function
 	isPage      bool
+	isWrite     bool
+	isAdopted   bool        // see Adopt
 	invalidated atomic.Bool // by the handler of a page
 }
 
@@ -72,7 +74,7 @@ func EnterLoader(ctx context.Context, l *Loader) context.Context {
 
 // EnterWrite returns the context for a write function, whose waits at a fence are added to fenceWait.
 func EnterWrite(ctx context.Context, fenceWait *WaitTime) context.Context {
-	return enter(ctx, &Scope{fenceWait: fenceWait})
+	return enter(ctx, &Scope{fenceWait: fenceWait, isWrite: true})
 }
 
 // WithoutWaiting returns the context for a question to a fence whose caller does not wait for the end of its transaction.
@@ -153,9 +155,12 @@ func (s *Scope) HoldsConnection() bool {
 	return false
 }
 
+// IsInWrite reports whether a write function has called, directly or not.
+func (s *Scope) IsInWrite() bool { return s != nil && (s.isWrite || s.Outer.IsInWrite()) }
+
 // Uncache keeps the result of the innermost loader out of the cache, and each value that is made from it.
 func (s *Scope) Uncache() {
-	if l := s.Loader(); l != nil {
+	if l := s.Loader(); l != nil && !s.isAdopted {
 		l.uncached.Store(true)
 	}
 }
@@ -180,7 +185,7 @@ func (s *Scope) HasInvalidated() bool { return s.invalidated.Load() }
 // UncachePage comes before a write, or a read that is no part. It has no effect on other loaders, whose writers name their keys.
 func (s *Scope) UncachePage() {
 	if s.IsPage() {
-		s.Uncache()
+		s.loader.uncached.Store(true)
 	}
 }
 

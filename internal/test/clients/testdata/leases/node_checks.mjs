@@ -94,6 +94,17 @@ test('the types that JSON lacks come back from a miss and from a hit', async () 
   assert.deepEqual(await cache.get('others', others), { url: 'http://shop.example/', list: [null, at], at })
 })
 
+test("the JSON forms that a program has chosen stay", async (t) => {
+  t.mock.method(Date.prototype, 'toJSON', () => '02/01/2027')
+  class Named extends Map { name = 'rates' }
+  for (let i = 0; i < 2; i++) assert.deepEqual(await cache.get('chosen', () => [new Date(), new Named()]), ['02/01/2027', { name: 'rates' }])
+
+  Object.defineProperty(BigInt.prototype, 'toJSON', { configurable: true, value() { return Number(this) } })
+  t.after(() => Reflect.deleteProperty(BigInt.prototype, 'toJSON'))
+  assert.deepEqual(await cache.get('bigints', () => [1n, 2n ** 70n + 1n]), [1n, 2n ** 70n + 1n])
+  assert.equal((await cache.get('bigints', () => [0], { plain: true }))[0], 1)
+})
+
 test('a value without these types is plain JSON, and so is one with the option', async () => {
   assert.deepEqual(await cache.get('simple', () => ({ id: 1 })), { id: 1 })
   assert.equal(await raw('mg simple s'), 'HD s8')
