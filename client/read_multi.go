@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/distinct"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -190,6 +191,9 @@ func (m *multi) done(r *reader) {
 		read.Results[r.place] = base.Result{Value: base.Value(r.value), Err: r.err}
 	} else {
 		m.all()[r.key] = Result{Value: r.value, Err: r.err}
+	}
+	if r.err == hook.ErrMiss {
+		return
 	}
 	m.record(r)
 	m.addEvent(&r.event)

@@ -48,6 +48,9 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 	o.typed, o.kind, o.refresh, o.stale = read, read.Source.Name, read.Refresh, read.Stale
 	o.direct, o.source = plan != admission.Fill, plan == admission.Bypass
 	o.maxWait = min(o.maxWait, cmp.Or(read.MaxWait, maxLength), cmp.Or(read.Timeout, maxLength))
+	if read.Lease > 0 {
+		o.lease = min(read.Lease, cmp.Or(p.o.Lease, maxLength))
+	}
 	if read.Budget > 0 {
 		ctx = routing.WithBudget(ctx, read.Budget)
 	}
@@ -136,6 +139,12 @@ func (k *call) judge(readers []*reader) {
 	}
 }
 
+// yields reports whether the caller leaves a hit that it cannot use to another release.
+func (k *call) yields(r *reader) bool {
+	caller, ok := k.o.typed.Caller.(hook.Yielder)
+	return ok && r.verdict.Cause == deps.Format && !r.reply.Stale && caller.Yields(r.place, &r.verdict)
+}
+
 func (r *reader) hasValue() bool {
 	return r.reply.Status == Hit && !isNegative(r.reply.Value, r.reply.Flags)
 }
@@ -147,7 +156,6 @@ func (k *call) decodeHit(r *reader) {
 		r.verdict.Skip(deps.Format)
 	default:
 		r.verdict.Reject(deps.Format)
-		r.impatient = err == hook.ErrRival
 	}
 }
 

@@ -91,6 +91,8 @@ func decodeWithin[V any](ctx context.Context, s *settings, v base.Value) (d deco
 	return d
 }
 
+var errOtherType = errors.New("the cached value was stored by a cache of another type")
+
 // decode returns a stored value, whatever has become of its parts. The error says why this release cannot use it.
 func decode[V any](s *settings, v base.Value) (value V, missing bool, err error) {
 	if s.lacksMarkers(&v) {
@@ -104,7 +106,7 @@ func decode[V any](s *settings, v base.Value) (value V, missing bool, err error)
 		return *v.Unshared.(*V), false, nil
 	case s.acceptsValue(flags):
 	case flags&^reserved.MaskFingerprint == s.flags(0):
-		return value, false, hook.ErrRival
+		return value, false, errOtherType
 	default:
 		return value, false, errors.New("the cached value was stored by another release or another program")
 	}

@@ -28,14 +28,14 @@ func TestTypeThatChangesInADeploy(t *testing.T) {
 			require.Equal(t, []taxed{{120, 19}}, get(t, next, 1))
 		}
 	}
-	require.Equal(t, []uint64{3, 3}, []uint64{a.Stats().Loads, b.Stats().Loads})
+	require.Equal(t, []uint64{1, 1}, []uint64{a.Stats().Loads, b.Stats().Loads})
 
 	held, err := b.GetWithLease(testCtx(t), "product:1", client.LeaseOptions{Refresh: time.Hour})
 	require.NoError(t, err)
 	require.True(t, held.Won)
 	hits := a.Stats().Hits
 	require.Equal(t, []untaxed{{120}}, get(t, old, 1))
-	require.Equal(t, []uint64{4, hits}, []uint64{a.Stats().Loads, a.Stats().Hits}, "it does not wait for the other release")
+	require.Equal(t, []uint64{1, hits + 1}, []uint64{a.Stats().Loads, a.Stats().Hits}, "it does not wait for the other release")
 }
 
 func TestWhatChangesAFingerprint(t *testing.T) {

@@ -169,6 +169,6 @@ func TestGetManyJudgesEachHit(t *testing.T) {
 	later := cache.New(c, "number", func(context.Context, int) ([]int, error) { return []int{-4}, nil }, cache.Version(1))
 	_, err = later.Get(t.Context(), 4)
 	require.NoError(t, err)
-	requireLoads(1, 4, 6)
-	requireLoads(4) // the value of the later release stays
+	requireLoads(1, 6, 4) // the value of the later release stays
+	requireLoads()
 }

@@ -32,7 +32,7 @@ func TestSchedule_V8_TheVersionOfAPartReachesItsWhole(t *testing.T) {
 		require.Equal(t, "admin", get(t, older, 1))
 		require.Equal(t, "viewer", get(t, newer, 1))
 	}
-	require.Equal(t, 4, loads, "the newer release keeps its hits")
+	require.Equal(t, 2, loads, "both releases keep their hits")
 
 	_, err := older.Get(t.Context(), 0)
 	require.ErrorIs(t, err, cache.ErrNotFound)

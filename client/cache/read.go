@@ -55,7 +55,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 	if c.copies != nil && !wantsCopy {
 		r.Class = throttle.Rare
 	}
-	hook.Of(c.client).Read(ctx, &r.Read)
+	r.read(ctx)
 	if err := r.result[0].Err; err != nil {
 		return none, err
 	}
@@ -129,7 +129,7 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	if err := c.guardNullable(ctx, &r.Read); err != nil {
 		return found, err
 	}
-	hook.Of(c.client).Read(ctx, &r.Read)
+	r.read(ctx)
 	for _, key := range unwanted {
 		delete(r.Copies, key)
 	}
@@ -153,6 +153,7 @@ type reading[K comparable, V any] struct {
 	c        *Cache[K, V]
 	ids      []K          // for each key
 	decoded  []decoded[V] // likewise
+	yielded  []int        // the places of the keys that another release has
 	isReused bool         // its context will serve another request, so CheckFreshness cannot use it later
 
 	// The memory of Get.
@@ -239,7 +240,7 @@ func (r *reading[K, V]) Decode(ctx context.Context, place int, v base.Value) err
 		}
 	}
 	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
-	case d.err == hook.ErrRival && v.IsHit():
+	case d.err == errOtherType && v.IsHit():
 		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(r.Keys[place]))) // even a strict client must get through a deploy
 		return d.err
 	case d.err != nil:

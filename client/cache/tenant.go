@@ -101,6 +101,7 @@ type kindUse struct {
 	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
 
 	lowerID atomic.Pointer[func(id string) (string, []string)] // see typed.Keys.LowerID; nil if the ids have no text
+	yields  atomic.Pointer[yields]
 }
 
 func (k *kindUse) noteRead(tenant string) {

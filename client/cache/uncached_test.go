@@ -60,13 +60,12 @@ func TestRowsOfAFailedBatchAreNotUsed(t *testing.T) {
 	require.Equal(t, map[int]string{2: "whole"}, found)
 }
 
-// If it stayed, all readers would queue for the lease to replace it.
-func TestOutdatedValueThatCannotBeReplacedIsDropped(t *testing.T) {
+func TestReleaseThatCannotStoreItsValueLeavesTheOther(t *testing.T) {
 	c := connect(t, testnode.Start(t))
 	for kind, value := range map[string]account{"lossy": {Blocked: true}, "large": {Name: strings.Repeat("x", 2<<20)}} {
 		get(t, cache.New(c, kind, constant(account{})), 1)
 		require.Equal(t, value, get(t, cache.New(c, kind, constant(value), cache.Version(1)), 1))
-		require.Equal(t, client.Empty, peek(t, c, kind+":1").Status, kind)
+		require.Equal(t, client.Hit, peek(t, c, kind+":1").Status, kind)
 	}
 }
 

@@ -75,14 +75,14 @@ func TestReleasesSideBySide(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, peek(t, r.c, "product:7").Flags&^reserved.MaskFingerprint)
 	r.readNext(t, 120)
-	require.Equal(t, 2, r.rows.count(), "the next release has replaced the older layout")
+	require.Equal(t, 2, r.rows.count(), "the next release has loaded its own layout")
 	stored := peek(t, r.c, "product:7")
 	require.NotZero(t, stored.Flags)
 
 	before := r.oldQueries()
 	r.read(t, 120)
-	require.Equal(t, before+2, r.oldQueries(), "the older release reads the database")
-	require.Equal(t, stored.Version, peek(t, r.c, "product:7").Version, "and leaves the newer layout in the cache")
+	require.Equal(t, before, r.oldQueries(), "the older release keeps its hits")
+	require.Equal(t, stored.Version, peek(t, r.c, "product:7").Version, "nobody replaces a value")
 
 	dearer := pencil
 	dearer.Cents = 130

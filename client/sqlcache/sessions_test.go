@@ -112,3 +112,23 @@ func TestSchedule_Q39_NoLoadFromAnotherSession(t *testing.T) {
 	readers.Wait()
 	require.Zero(t, wrong.Load())
 }
+
+func TestProgramsWithOtherSessionsBothKeepTheirHits(t *testing.T) {
+	w := worldOfSales(t)
+	wants := []string{"2030-01-01", "2030-01-02", "1999-09-09"}
+	var programs []*program
+	var days []*cache.Cache[int, string]
+	for i, settings := range []string{inUTC, inTokyo, inUTC + "&search_path=other"} {
+		p := newProgram(t, w, poolWith(w, settings), client.Options{})
+		programs, days = append(programs, p), append(days, p.cacheOf(dayOfSale))
+		p.awaitCached(days[i], 1, wants[i])
+	}
+	for i, p := range programs {
+		loads := p.loads.Load()
+		require.True(t, p.isCached(days[i], 1, wants[i]))
+		require.Equal(t, loads, p.loads.Load())
+	}
+	w.Exec("UPDATE sale SET at = at + '1 day'")
+	programs[1].wait()
+	programs[1].awaitCached(days[1], 1, "2030-01-03")
+}

@@ -4,6 +4,7 @@
 //	KIND:ID           a key
 //	KIND@TENANT:ID    a key of a tenant
 //	KIND:%hHASH       a key that would be longer than MaxKey; HASH is the SHA-256 of the long key, in hexadecimal
+//	KEY%rFORMAT       a side key, for the value of a second release; see reserved.MainKey
 //	TAG               a tag
 //	TAG@TENANT        a tag of a tenant
 //	HASH              a tag that would be longer than MaxTag: the first 16 bytes of its SHA-256, in hexadecimal

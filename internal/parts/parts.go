@@ -1,5 +1,5 @@
 // Package parts defines the list of the cached values from which a value of a typed cache was made. Such a value is current only
-// while the cache has each of its parts with the same bytes.
+// while the cache has each of its parts with the same bytes, or with the same fill if the part is an anchor.
 //
 // This is a stored format: for each part, in the order of the keys, the key's length in one byte, the key without the client's
 // namespace, and the digest. reserved.JoinParts puts the list before the value.

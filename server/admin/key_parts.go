@@ -21,6 +21,9 @@ const (
 
 // addParts checks the parts of a value as the Go client does, and corrects the answer.
 func (s *Server) addParts(r *http.Request, key []byte, to *api.Inspect) {
+	if main, isSide := reserved.MainKey(key); isSide {
+		to.SideOf = new(api.NameOf(main))
+	}
 	if to.Value == nil || to.Value.Flags&reserved.FlagParts == 0 {
 		return
 	}
@@ -82,13 +85,13 @@ func (s *Server) namespaceOf(r *http.Request, key []byte, list parts.List) strin
 func (s *Server) stateOfPart(r *http.Request, key string, recorded parts.Digest) string {
 	var announced parts.Succession
 	switch now := s.peekFor(r, key); {
-	case now == nil, now.Found && len(now.Data) < now.Meta.Size:
+	case now == nil, now.Found && len(now.Data) < now.Meta.Size && !recorded.IsAnchor():
 		return api.PartUnknown
 	case !slices.Contains([]string{api.AnswerHit, api.AnswerLease, api.AnswerWait}, now.Answer):
 		return api.PartUnconfirmed
 	case now.Found && now.Meta.OfFormerHistory:
 		return api.PartChanged
-	case now.Found && parts.DigestOf(now.Meta.Flags, now.Data) == recorded,
+	case now.Found && parts.DigestOf(now.Meta.Flags, now.Data) == recorded, now.Found && recorded.Anchors(uint64(now.Meta.Version)),
 		reserved.IsAnnouncement([]byte(key)) && json.Unmarshal(now.Data, &announced) == nil && announced.Continues(recorded):
 		return api.PartSame
 	}

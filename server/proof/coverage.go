@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -41,8 +42,10 @@ func hasPrefix(key []byte, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return bytes.HasPrefix(key, []byte(p)) })
 }
 
-// Covers reports whether a rule names a key. For a stored mapping without key patterns it knows only the prefixes.
+// Covers reports whether a rule names a key. For a stored mapping without key patterns it knows only the prefixes. A side key
+// ends with its key, and so counts as that.
 func (c Coverage) Covers(key []byte) bool {
+	key, _ = reserved.MainKey(key)
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Prefixes) && (m.keys == nil || m.keys.Match(key)) })
 }
 

@@ -210,6 +210,9 @@ func (k *Kind) blameLastChange() string {
 // AddOverhead takes time that the database would not have spent without the cache.
 func (k *Kind) AddOverhead(d time.Duration) { k.account.Overhead.Add(int64(d)) }
 
+// NoteSideHit counts a hit of a side key.
+func (k *Kind) NoteSideHit() { k.account.SideHits.Add(1) }
+
 // Advise says why the kind is not cached, or misses more often than it must, and how to cure that. An empty text ends
 // the advice.
 func (k *Kind) Advise(text string) {

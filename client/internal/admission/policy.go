@@ -43,7 +43,8 @@ type Account struct {
 	Costly   atomic.Int64 // what the hits of costly keys have saved beyond Bare
 	Overhead atomic.Int64 // what the cache has cost the database so far
 
-	Advice atomic.Pointer[string] // see client.KindStats
+	SideHits atomic.Uint64          // see client.KindStats
+	Advice   atomic.Pointer[string] // see client.KindStats
 }
 
 // Plan says how a read uses the cache.

@@ -37,27 +37,28 @@ func (b *batch) add(list partList) placedList {
 		if key == reserved.AnnouncementKey && b.checker.copy().covers(list.digests[i]) {
 			places[i] = inCopy
 		} else {
-			places[i] = b.place(key)
+			places[i] = b.place(key, list.digests[i].IsAnchor())
 		}
 	}
 	return placedList{list, places}
 }
 
-func (b *batch) place(key string) int {
+func (b *batch) place(key string, isAnchor bool) int {
 	if place, known := b.places[key]; known {
+		b.parts[place].isOnlyAnchor = b.parts[place].isOnlyAnchor && isAnchor
 		return place
 	}
 	if b.places != nil {
 		b.places[key] = len(b.parts)
 	}
-	part := Part{Key: key, wantsCopy: b.wantsCopies}
+	part := Part{Key: key, wantsCopy: b.wantsCopies, isOnlyAnchor: isAnchor}
 	seen, _ := b.checker.seen.Get(key)
 	switch {
 	case key == reserved.AnnouncementKey:
 		part.Want = WantAnnouncement
 	case b.makesMarkers && strings.HasPrefix(key, reserved.MarkerPrefix):
 		part.Want = WantMarker
-	case seen.identity.Token != 0:
+	case isAnchor, seen.identity.Token != 0:
 		part.Want = WantIdentity
 	}
 	b.parts = append(b.parts, part)
@@ -66,14 +67,14 @@ func (b *batch) place(key string) int {
 }
 
 // complete follows the reads. It fetches the parts that have a new identity, so that seen has the digest of each
-// part that exists.
+// part that exists, except for anchors.
 func (b *batch) complete(ctx context.Context) {
 	b.completed = true
 	var fetches []Part
 	var places []int
 	for i := range b.parts {
 		now := &b.parts[i]
-		if now.Err == nil && now.Want == WantIdentity && now.Identity != b.seen[i].identity {
+		if now.Err == nil && now.Want == WantIdentity && !now.isOnlyAnchor && now.Identity != b.seen[i].identity {
 			fetches = append(fetches, Part{Key: now.Key, wantsCopy: b.wantsCopies})
 			places = append(places, i)
 		}
@@ -113,11 +114,11 @@ func (b *batch) judge(h *Hit, list *placedList) {
 		now := &b.parts[i]
 		switch {
 		case now.Want == WantAnnouncement && b.announced.covers(list.digests[n]):
-		case now.Want != WantAnnouncement && now.Err == nil && b.seen[i].digest == list.digests[n]:
+		case now.Err == nil && now.Identity.isAnchoredBy(list.digests[n]):
+			b.addClaim(h, now)
+		case now.Want != WantAnnouncement && now.Err == nil && !now.isOnlyAnchor && b.seen[i].digest == list.digests[n]:
 			b.checker.judgeFormat(h, now.Key, b.seen[i].flags)
-			if b.wantsCopies {
-				h.Claims = append(h.Claims, now.claim)
-			}
+			b.addClaim(h, now)
 		case now.Err != nil && now.Err != ErrAbsent:
 			if h.Cause == "" {
 				h.Skip(unconfirmed)
@@ -129,5 +130,11 @@ func (b *batch) judge(h *Hit, list *placedList) {
 			h.Reject(changed)
 			h.Part = parts.Source(now.Key)
 		}
+	}
+}
+
+func (b *batch) addClaim(h *Hit, part *Part) {
+	if b.wantsCopies {
+		h.Claims = append(h.Claims, part.claim)
 	}
 }

@@ -41,10 +41,10 @@ func (c *Check) Guess(key string) {
 		c.guess = c.batch.add(list)
 	case c.Query != nil:
 		for _, marker := range c.Query.FirstMarkers() {
-			c.batch.place(marker)
+			c.batch.place(marker, false)
 		}
 		if checker.copy() == nil {
-			c.batch.place(reserved.AnnouncementKey)
+			c.batch.place(reserved.AnnouncementKey, false)
 		}
 	}
 }
@@ -124,8 +124,10 @@ func (c *Check) judge(ctx context.Context, h *Hit, list *placedList) {
 	if h.Cause == "" && !c.Source.owns(ctx, h.list()) {
 		h.Skip(Format)
 	}
-	if h.Cause == "" && slices.ContainsFunc(list.sessions, c.Source.lacksSession) {
-		h.Reject(Format)
+	for _, session := range list.sessions {
+		if h.Cause == "" {
+			c.Source.judgeSession(h, session)
+		}
 	}
 }
 
@@ -136,7 +138,7 @@ func (c *Check) Found() parts.List {
 	}
 	found := make(parts.List, len(c.batch.parts))
 	for i := range c.batch.parts {
-		if p := &c.batch.parts[i]; p.Err == nil && p.Want != WantAnnouncement {
+		if p := &c.batch.parts[i]; p.Err == nil && p.Want != WantAnnouncement && !p.isOnlyAnchor {
 			found[p.Key] = c.batch.seen[i].digest
 		}
 	}

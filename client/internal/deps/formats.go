@@ -38,9 +38,11 @@ func (c *Checker) judgeFormat(h *Hit, part string, flags uint32) {
 	f := &kind.(*Kind).formats
 	switch _, accepted := f.flags.Load(flags &^ reserved.FlagCompressed); {
 	case accepted:
+		return
 	case reserved.HasLaterVersion(flags, uint16(f.latest.Load())):
 		h.Skip(Format)
 	default:
 		h.Reject(Format)
 	}
+	h.IsOfOtherRelease = true
 }

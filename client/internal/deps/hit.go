@@ -15,6 +15,8 @@ type Hit struct {
 	Part  string // the table or the kind that has changed
 	Keep  bool   // other readers may still use the value, so it is not replaced
 
+	IsOfOtherRelease bool // with the cause Format: its parts, statements or session show that
+
 	Claims []claims.Claim // with Check.WantsCopies: one for each part except the announcement
 }
 

@@ -27,17 +27,25 @@ func (s *Source) learnSessions(all parts.List) {
 	}
 }
 
-// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases.
-// Still, a client loads one value of each kind, which shows a database that the loader opens only then.
-func (s *Source) lacksSession(session string) bool {
+// judgeSession gives a hit a verdict if the loader may have another session or other statements. A loader that has not run yet has the
+// session of the client's databases. Still, a client loads one value of each kind, which shows a database that the loader opens only then.
+func (s *Source) judgeSession(h *Hit, session string) {
 	if build, digest, namesStatements := strings.Cut(session, buildSeparator); namesStatements {
-		return s.statements.lack(build, digest)
+		if s.statements.lack(build, digest) {
+			h.Reject(Format)
+			h.IsOfOtherRelease = true
+		}
+		return
 	}
 	if _, has := s.sessions.Load(session); has {
-		return false
+		return
 	}
-	isFirst := !s.HasQueries() && !s.hasRefusedOne.Swap(true)
-	return isFirst || s.checker.databases.commonSession() != session
+	if common := s.checker.databases.commonSession(); common != session {
+		h.Reject(Format)
+		h.IsOfOtherRelease = common != "" || s.database.Load() != nil
+	} else if !s.HasQueries() && !s.hasRefusedOne.Swap(true) {
+		h.Reject(Format)
+	}
 }
 
 // SharesLoads reports whether the readers of two loaders may get each other's results. A nil Source has no cached queries.

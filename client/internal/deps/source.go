@@ -20,7 +20,7 @@ type Kind struct {
 	hasQueries atomic.Bool
 	formats    formats
 
-	hasRefusedOne atomic.Bool // see lacksSession
+	hasRefusedOne atomic.Bool // see judgeSession
 }
 
 // NewKind returns a kind of which nothing is known yet.
@@ -32,7 +32,7 @@ func (k *Kind) HasQueries() bool { return k.hasQueries.Load() }
 // Source is one loader of a Kind.
 type Source struct {
 	*Kind
-	Version uint16 // of its values. A value with a higher version stays for the release that has stored it
+	Version uint16 // of its values. A value with a higher version is never replaced at once
 	Batches bool   // the loader takes many keys at once
 
 	database atomic.Value // the Database of its last load with cached queries

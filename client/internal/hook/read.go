@@ -22,12 +22,13 @@ type Read struct {
 
 	Plan    admission.Plan  // if the caller has decided
 	Refresh time.Duration   // see client.WithRefresh
+	Lease   time.Duration   // lowers client.Options.Lease, unless it is 0
 	Stale   bool            // see client.WithStale
 	Class   throttle.Class  // for an overloaded program
 	Permit  throttle.Permit // set by the client
 	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
 	Alone bool
-	// OnlyHit ends a miss with ErrMiss, and leaves it to the caller to count that. It needs one key, and the plan admission.Peek.
+	// OnlyHit ends a miss with ErrMiss, and leaves it to the caller to count that. It needs the plan admission.Peek.
 	OnlyHit bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
 	// Otherwise the client abandons the loader when the read that has begun it ends.
@@ -69,8 +70,11 @@ type Comparer interface{ Comparer() Comparison }
 // Comparison takes two values without their parts. It is not certain if the caller would not use the cached one.
 type Comparison func(cached, loaded base.Value) (equal, certain bool)
 
-// ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.
-var ErrRival = errors.New("the cached value was stored by a cache of another type")
+// Yielder is a Caller that may leave a hit to another release. The key's result is then ErrMiss, and it is not counted.
+type Yielder interface {
+	// Yields takes a hit with the cause deps.Format. It may change that verdict.
+	Yields(place int, h *deps.Hit) bool
+}
 
-// ErrMiss is the result of a miss with Read.OnlyHit.
+// ErrMiss is the result of a miss with Read.OnlyHit, and of a key that a Yielder has left.
 var ErrMiss = errors.New("the cache has no usable value")

@@ -48,8 +48,8 @@ var (
 		"return only the rows that were asked for; if the database spells their ids differently, pass cache.Normalize"}
 	SharedKind = &Cause{"shared kind", "two caches of different types have the same name",
 		"give each kind of value its own name"}
-	OtherType = &Cause{"other type", "a cached value has another type, statement or tagging, so it is loaded again",
-		"none after a deploy that changes these; otherwise give each kind of value its own name"}
+	OtherType = &Cause{"other type", "a cached value has another type, statement or tagging, so this program keeps its own value under a side key",
+		"none during a deploy that changes these; otherwise give each kind of value its own name, which saves a load after each write"}
 	BadParts = &Cause{"bad parts", "a value is made from too many cached values, or from those of another namespace or cluster, so it is not cached",
 		"query those rows in the loader, or pass cache.IgnoreParts; then their writers must name this value too"}
 	NoTenant = &Cause{"no tenant", "a write lacks the tenant of its values",

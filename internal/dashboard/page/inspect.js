@@ -13,7 +13,7 @@ import { story } from "./story.js";
  * @typedef {{size: number, tier?: string, age_ms: number, ttl_ms: number, stale: boolean, tags: string[]}} Value
  * @typedef {{left_ms: number, holder?: string}} Lease
  * @typedef {{kind: string, left_ms: number, writer?: string}} Intent
- * @typedef {{answer: string, value: Value | null, parts?: (Name & {state: string})[], durable?: boolean, backup?: string}} Content
+ * @typedef {{answer: string, value: Value | null, side_of?: Name, parts?: (Name & {state: string})[], durable?: boolean, backup?: string}} Content
  * @typedef {{lease: Lease | null, parked: number, intents: Intent[], doubts: string[]}} Pending
  * @typedef {{shard: number, shard_state: string, node: string, events: KeyEvents, trace: string}} Place
  * @typedef {Name & Content & Pending & Place} Key
@@ -42,6 +42,7 @@ function describe(k) {
     ["Key", html("code", {}, nameOf(k))],
     ["A reader gets", answers[k.answer] ?? k.answer],
     ["Value", k.value ? describeValue(k.value) : "none"],
+    ...(k.side_of ? [["Side key", html("div", {}, "A second release keeps its value here. It ends with the value of ", keyButton(k.side_of))]] : []),
     ["Parts", k.parts?.map((part) => html("div", {}, `${part.state}: `, keyButton(part))) ?? "none"],
     ["Shard", `${k.shard} on ${k.node}, ${k.shard_state}`],
     ["Durable", k.durable ? `yes, ${k.backup ? `with a backup on ${k.backup}` : "without a backup"}` : "no"],

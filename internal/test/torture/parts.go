@@ -10,41 +10,44 @@ import (
 type families struct {
 	intent, lease *family // few and small, so that readers and writers meet
 	// The large rows need more memory than the nodes have.
-	largeIntent, largeLease   *family
-	unfenced                  *family // see writeOutsideTx
-	storm                     *family // see tagStorm
-	pipelined                 *family // see pipelinedDeleter
-	followed, followedByTag   *family // see sqlWriter
-	queried                   *family // see queryWriter
-	hot                       *family // see crowd
-	replicated                *family // see readerOfReplica
-	migrated                  *family // see sharedTripper
-	rejected                  *family // see stallDisks
-	managed                   *family // see managerWriter
-	lost                      *family // see readerOfLostRows
-	listedIntent, listedLease *family // see addLists
+	largeIntent, largeLease       *family
+	unfenced                      *family // see writeOutsideTx
+	storm                         *family // see tagStorm
+	pipelined                     *family // see pipelinedDeleter
+	followed, followedByTag       *family // see sqlWriter
+	queried                       *family // see queryWriter
+	hot                           *family // see crowd
+	replicated                    *family // see readerOfReplica
+	migrated                      *family // see sharedTripper
+	rejected                      *family // see stallDisks
+	managed                       *family // see managerWriter
+	lost                          *family // see readerOfLostRows
+	listedIntent, listedLease     *family // see addLists
+	deployedIntent, deployedLease *family // see releaseReader
 }
 
 func addFamilies(t *table) families {
 	return families{
-		intent:        t.add(family{name: "intent", level: intentLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
-		lease:         t.add(family{name: "lease", level: leaseLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
-		largeIntent:   t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
-		largeLease:    t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
-		unfenced:      t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
-		pipelined:     t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
-		followed:      t.add(family{name: "followed", level: leaseLevel, count: 64, size: 32}),
-		followedByTag: t.add(family{name: "followedtag", level: leaseLevel, count: 64, size: 32, tagged: 64, perTag: 4}),
-		queried:       t.add(family{name: "queried", level: leaseLevel, count: 8, size: 32}),
-		rejected:      t.add(family{name: "rejected", level: leaseLevel, count: 32, size: 32}),
-		hot:           t.add(family{name: "hot", level: intentLevel, count: 2, size: 32}),
-		replicated:    t.add(family{name: "replicated", level: intentLevel, count: 16, size: 32}),
-		migrated:      t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
-		managed:       t.add(family{name: "managed", level: leaseLevel, count: 16, size: 32}),
-		lost:          t.add(family{name: "lost", level: leaseLevel, count: 48, size: 32}),
-		listedIntent:  t.add(family{name: "listedintent", level: intentLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
-		listedLease:   t.add(family{name: "listedlease", level: leaseLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
-		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
+		intent:         t.add(family{name: "intent", level: intentLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		lease:          t.add(family{name: "lease", level: leaseLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		largeIntent:    t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		largeLease:     t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		unfenced:       t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
+		pipelined:      t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
+		followed:       t.add(family{name: "followed", level: leaseLevel, count: 64, size: 32}),
+		followedByTag:  t.add(family{name: "followedtag", level: leaseLevel, count: 64, size: 32, tagged: 64, perTag: 4}),
+		queried:        t.add(family{name: "queried", level: leaseLevel, count: 8, size: 32}),
+		rejected:       t.add(family{name: "rejected", level: leaseLevel, count: 32, size: 32}),
+		hot:            t.add(family{name: "hot", level: intentLevel, count: 2, size: 32}),
+		replicated:     t.add(family{name: "replicated", level: intentLevel, count: 16, size: 32}),
+		migrated:       t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
+		managed:        t.add(family{name: "managed", level: leaseLevel, count: 16, size: 32}),
+		lost:           t.add(family{name: "lost", level: leaseLevel, count: 48, size: 32}),
+		listedIntent:   t.add(family{name: "listedintent", level: intentLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
+		listedLease:    t.add(family{name: "listedlease", level: leaseLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
+		deployedIntent: t.add(family{name: "deployedintent", level: intentLevel, count: 16, size: 32}),
+		deployedLease:  t.add(family{name: "deployedlease", level: leaseLevel, count: 16, size: 32}),
+		storm:          t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
 
@@ -66,6 +69,8 @@ func workloadsOf(o options) []workload {
 		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
 		{"reader of lists", 1, 10 * ms, readerOfLists, []string{listHits}},
 		{"writer of generations", 1, 100 * ms, generationWriter, []string{"writes: " + updateGeneration, "writes: " + invalidateGeneration}},
+		{"reader of two releases", 1, 20 * ms, releaseReader, []string{sideHits}},
+		{"writer of two releases", 1, 100 * ms, releaseWriter, []string{"writes: " + updateOfNewField, "writes: " + invalidationOfNewField}},
 		{"leaving writer", 1, 500 * ms, leavingWriter, []string{"writes: " + invalidateAfterLeave}},
 		{"visitor", 1, 10 * ms, visitor, []string{pageHits, pagesConfirmed}},
 		{reusedRequests, 1, 100 * ms, requestReuser, []string{"reads by: " + reusedRequests, leftRequests}},

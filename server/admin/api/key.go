@@ -35,6 +35,8 @@ type Inspect struct {
 	DoubtBelow  Token  `json:"doubt_below"`
 	ClosedForMS int64  `json:"closed_for_ms"`
 
+	SideOf *Name `json:"side_of,omitempty"` // for a side key: the key that another release of the program has
+
 	Parts  []Part   `json:"parts,omitempty"`  // those that cause a load first
 	Copies []Holder `json:"copies,omitempty"` // the clients that a change would notify
 

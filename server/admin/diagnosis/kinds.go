@@ -108,6 +108,22 @@ func seldomHits(o *api.Overview) (all findings) {
 	return all
 }
 
+// twoReleases returns a note if kinds have hits of side keys.
+func twoReleases(o *api.Overview) []string {
+	const most = 5
+	var names []string
+	for _, k := range o.Kinds {
+		if k.SideHits > 0 && len(names) < most {
+			names = append(names, strings.TrimSuffix(k.Prefix, ":"))
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []string{"Two releases of a program store different values in " + strings.Join(names, ", ") + ". Both keep their hits, because one of " +
+		"them uses side keys. That ends by itself within ten minutes after the deploy."}
+}
+
 // whySeldom returns no problem for the causes that other checks have, and for those that are normal with the connector.
 func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 	explained := found(o, "evictions", "uncached", "flushed-rule", "follower") || len(lostValues(o, time.Minute)) > 0
@@ -126,7 +142,10 @@ func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 		return api.Finding{Problem: "all cached queries are dropped often", Cure: "Look for a job that runs DDL or TRUNCATE, and for restarts in the follower's log."}
 	case k.Statement != "" || explained:
 	case cause == "format":
-		return api.Finding{Problem: "programs store different types in it", Cure: "Finish the deployment, or give each type a kind of its own."}
+		return api.Finding{
+			Problem: "programs replace each other's values in it",
+			Cure:    "Give each type, database and language a kind of its own. Two releases with the client of 0.17.0 or later share a kind without that.",
+		}
 	case cause == "refused":
 		return api.Finding{Problem: "its values cannot be cached", Cure: "Read the program's log, which has a warning with the reason."}
 	case cause == "bypassed", cause == "absent" && k.ForMS >= warmUpMS:

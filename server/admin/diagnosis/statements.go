@@ -80,8 +80,8 @@ func uncachedQueries(o *api.Overview) (all findings) {
 	return all
 }
 
-// Notes returns the advice for the costliest statements that often miss, what a single node cannot keep, and harmless doubts.
-// They are no problems.
+// Notes returns the advice for the costliest statements that often miss, the kinds with two releases, what a single node cannot
+// keep, and harmless doubts. They are no problems.
 func Notes(o *api.Overview) (all []string) {
 	const most = 5
 	for _, k := range o.Kinds {
@@ -89,7 +89,7 @@ func Notes(o *api.Overview) (all []string) {
 			all = append(all, fmt.Sprintf("%s had %d hits in %d reads. %s", strings.TrimSuffix(k.Prefix, ":"), k.Hits, k.Reads, sentence(k.Advice)))
 		}
 	}
-	return slices.Concat(all, durableNotes(o), harmlessDoubts(o))
+	return slices.Concat(all, twoReleases(o), durableNotes(o), harmlessDoubts(o))
 }
 
 // sentence leaves the case of a name such as public.book.

@@ -131,7 +131,8 @@ func parseUsage(prefix, report []byte) (_ *api.Kind, ok bool) {
 	}
 	k := &api.Kind{
 		Prefix: printable(string(prefix)), Statement: printable(fields.Get("statement")), Advice: printable(fields.Get("advice")),
-		Reads: count("hits"), Hits: count("hits"), CopyHits: count("copy_hits"), Loads: count("loads"), LoadUS: count("load_us"),
+		Reads: count("hits"), Hits: count("hits"), CopyHits: count("copy_hits"), SideHits: count("side_hits"),
+		Loads: count("loads"), LoadUS: count("load_us"),
 		Savings: api.Savings{AvoidedUS: count("avoided_us"), OverheadUS: count("overhead_us")},
 		Misses:  make(map[string]int64), Changed: make(map[string]int64),
 	}

@@ -174,12 +174,8 @@ func TestSchedule_A18_AnotherHistory(t *testing.T) {
 	sqlShop(t, sqlfence.Postgres, p.replica, cascaded).awaitReplica() // as after a failover
 }
 
-// A19: 1 R1 gets a lease. 2 W opens an intent. Its commit reaches the replica, and waits for a synchronous standby. 3 R1 reads v2 on the
-// replica. 4 R2 reads v1 on the primary.
-func TestSchedule_A19_AStandbyThatIsAhead(t *testing.T) {
-	p := startPair(t)
-	s := p.shop(t)
-	s.awaitReplica()
+// letStandbyRunAhead makes a commit that only the standby shows, and returns the version on the primary.
+func (p *pair) letStandbyRunAhead(t *testing.T) int64 {
 	old := number(t, p.db, "SELECT version FROM stock")
 	run(t, p.db, "ALTER SYSTEM SET synchronous_standby_names = 'absent'", "SELECT pg_reload_conf()")
 	until(t, "commits wait", func() bool {
@@ -190,6 +186,16 @@ func TestSchedule_A19_AStandbyThatIsAhead(t *testing.T) {
 	})
 	go func() { _, _ = p.db.ExecContext(t.Context(), "UPDATE stock SET version = version + 1") }() // it never ends
 	until(t, "the standby is ahead", func() bool { return number(t, p.replica, "SELECT version FROM stock") > old })
+	return old
+}
+
+// A19: 1 R1 gets a lease. 2 W opens an intent. Its commit reaches the replica, and waits for a synchronous standby. 3 R1 reads v2 on the
+// replica. 4 R2 reads v1 on the primary.
+func TestSchedule_A19_AStandbyThatIsAhead(t *testing.T) {
+	p := startPair(t)
+	s := p.shop(t)
+	s.awaitReplica()
+	old := p.letStandbyRunAhead(t)
 
 	fence := sqlfence.Postgres(p.db, sqlfence.Options{})
 	fence.UseReplicas(p.replica)
@@ -221,6 +227,31 @@ func TestSchedule_A19_AStandbyThatIsAhead(t *testing.T) {
 		require.Equal(t, "old", string(v.Data))
 		before.NoLease++
 		require.Equal(t, before, s.stats(), "the intent is open")
+	}
+}
+
+// V13: 1 R reads the anchor of its side key. 2 W's commit reaches the replica, and waits for a synchronous standby. 3 R reads v2 on the
+// replica. 4 Another reader gets v1 from the primary.
+func TestSchedule_V13_ASideLoadUsesThePrimary(t *testing.T) {
+	p := startPair(t)
+	s := p.shop(t)
+	s.awaitReplica()
+	old := p.letStandbyRunAhead(t)
+	other := cache.New(s.client, "stock", func(context.Context, int) (string, error) { return "of another release", nil })
+	read := func(id int) int64 {
+		version, err := s.stock.Get(t.Context(), id)
+		require.NoError(t, err)
+		return version
+	}
+	for range 5 {
+		until(t, "the load of a key itself runs on the standby", func() bool {
+			run(t, p.db, "SET LOCAL synchronous_commit = local; INSERT INTO other VALUES (1)")
+			require.NoError(t, s.stock.Invalidate(t.Context(), 1, 2))
+			return read(1) > old
+		})
+		_, err := other.Get(t.Context(), 2)
+		require.NoError(t, err)
+		require.Equal(t, old, read(2))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -136,9 +137,12 @@ func (j *Job) list(ctx context.Context, s *State) (int, error) {
 	s.Cursor, s.Share, s.Listed = page.Cursor, page.Progress, page.Cursor == ""
 	for _, listed := range page.Keys {
 		key, err := listed.Bytes()
-		switch r := j.Mapping.RuleOf(key); {
+		main, isSide := reserved.MainKey(key)
+		switch r := j.Mapping.RuleOf(main); {
 		case err != nil:
 			s.Report.addSkipped(key, nil, &skip{unusableKey, err.Error()})
+		case isSide && r != nil:
+			s.Report.addSkipped(key, r, &skip{sideKey, "a second release of the program keeps its value there, and it ends with the key's own value"})
 		case r == nil:
 			s.Report.addSkipped(key, r, &skip{reason: noRule})
 		case r.Ignore:

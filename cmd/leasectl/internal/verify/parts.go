@@ -28,7 +28,7 @@ func (j *Job) checkParts(ctx context.Context, list []byte) error {
 		if err != nil {
 			return err
 		}
-		if v := found[0]; v == nil || parts.DigestOf(v.Flags, v.Data) != digest {
+		if v := found[0]; v == nil || parts.DigestOf(v.Flags, v.Data) != digest && !digest.Anchors(v.Version) {
 			return &skip{reason: changed}
 		}
 	}

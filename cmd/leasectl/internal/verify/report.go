@@ -43,6 +43,7 @@ const (
 	onDisk       = "on disk"
 	otherVersion = "other version"
 	generation   = "generation"
+	sideKey      = "side key"
 
 	// These leave a gap in what the mapping was meant to check.
 	unusableKey = "unusable key"

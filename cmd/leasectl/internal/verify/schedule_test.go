@@ -261,6 +261,16 @@ func TestValueWithParts(t *testing.T) {
 	})
 }
 
+func TestASideKeyIsSkipped(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.values["price:0"+reserved.SideSuffix(7)] = &Value{Data: []byte(`"of another type"`)}
+		report := w.run()
+		require.Equal(t, []int64{2, 0, 1}, []int64{report.Same, report.Different, report.Skipped})
+		require.Equal(t, sideKey, report.Reasons[0].Reason)
+		require.False(t, report.HasGaps())
+	})
+}
+
 func TestAGenerationIsSkipped(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		w.values["price:0"].Data = []byte(`"` + reserved.GenerationPrefix + `ABC"`)

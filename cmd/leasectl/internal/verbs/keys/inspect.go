@@ -88,6 +88,9 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 	if i.Durable {
 		pairs = append(pairs, "durable", "yes; backup: "+cmp.Or(i.Backup, "none"))
 	}
+	if i.SideOf != nil {
+		pairs = append(pairs, "side key", "a second release keeps its value here while another one has "+i.SideOf.String()+"; it ends with that key's value")
+	}
 	label := "parts"
 	for _, p := range i.Parts {
 		pairs = append(pairs, label, fmt.Sprintf("%s: %s (%s)", p.State, p.Source, p.Name))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -26,6 +27,8 @@ func Keys(o *cli.Options) *cobra.Command {
 The keys are not sorted, and listing them does not count as a read. A list that ends early prints a --cursor, with which
 you can continue it on any node.
 While durable values wait for nodes that are down, the list lacks their keys. The command then says so, and exits with 1.
+A key that ends in %r and eight hexadecimal digits is a side key. A second release of a program keeps its value there while
+another release has the key itself, and whatever invalidates that key ends both values.
 With -o json, each page is one line.` + spellingHelp,
 	}
 	var format cli.KeyFlags
@@ -103,6 +106,11 @@ func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys
 		}
 		if k.Durable {
 			k.Tier = "durable"
+		}
+		if key, err := k.Bytes(); err == nil {
+			if _, isSide := reserved.MainKey(key); isSide {
+				k.Tier += ",side-key"
+			}
 		}
 		t.Add(render.Millis(k.AgeMS), ttl, render.Size(int64(k.Size)), k.Tier, render.Quote(k.Node), k.Name)
 	}

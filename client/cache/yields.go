@@ -1,0 +1,69 @@
+package cache
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/recent"
+)
+
+// maxYield is how long a reader leaves a key to a release that may be gone. It matters for a time to live above the default.
+const maxYield = 10 * time.Minute
+
+// yields has the keys of a kind that a client leaves to another release. Whatever it forgets costs only time.
+type yields struct {
+	bySideKey *recent.Map[yield]
+	newest    atomic.Pointer[time.Time] // of all yield.since
+}
+
+type yield struct {
+	since  time.Time
+	wasHit bool // the last read of the side key
+}
+
+// recentYields is nil unless the kind has met another release lately, so that other hits do not pay for the map.
+func (k *kindUse) recentYields() *yields {
+	y := k.yields.Load()
+	if y != nil && time.Since(*y.newest.Load()) > 2*maxYield {
+		k.yields.CompareAndSwap(y, nil)
+	}
+	return y
+}
+
+func (y *yields) hasSideValue(side string) bool {
+	known, _ := y.bySideKey.Get(side)
+	return known.wasHit && time.Since(known.since) <= maxYield
+}
+
+// hasYieldedTooLong is called for each value of another release. After a true result, the time begins again.
+func (k *kindUse) hasYieldedTooLong(side string) bool {
+	const bytes = 4 << 20
+	y, now := k.yields.Load(), time.Now()
+	if y == nil {
+		y = &yields{bySideKey: recent.New(bytes, func(yield) int { return 0 })}
+		y.newest.Store(&now)
+		k.yields.CompareAndSwap(nil, y)
+	}
+	switch known, isKnown := y.bySideKey.Get(side); {
+	case !isKnown:
+		y.bySideKey.Put(side, yield{since: now})
+		y.newest.Store(&now)
+	case now.Sub(known.since) > maxYield:
+		y.bySideKey.Delete(side)
+		return true
+	}
+	return false
+}
+
+// noteSide follows each read of a side key. Only a hit makes the next read begin there: after its first load, a program may know
+// that the key's value has its own statements.
+func (k *kindUse) noteSide(side string, isHit bool) {
+	if isHit {
+		k.payoff.NoteSideHit()
+	}
+	if y := k.yields.Load(); y != nil {
+		if known, isKnown := y.bySideKey.Get(side); isKnown && known.wasHit != isHit {
+			y.bySideKey.Put(side, yield{known.since, isHit})
+		}
+	}
+}
