@@ -31,8 +31,13 @@ func (r *reading[K, V]) read(ctx context.Context) {
 
 // readKeys asks for the keys themselves, and then for the side keys of those that another release has.
 func (r *reading[K, V]) readKeys(ctx context.Context) {
+	known := r.c.source.KnownStatements()
 	hook.Of(r.c.client).Read(ctx, &r.Read)
 	if r.yielded == nil {
+		return
+	}
+	if r.c.source.KnownStatements() > known {
+		r.readKeysAgain(ctx, r.yielded)
 		return
 	}
 	suffix := r.c.sideSuffix()
@@ -45,6 +50,9 @@ func (r *reading[K, V]) readKeys(ctx context.Context) {
 		sides.Plan = admission.Peek
 	}
 	hook.Of(r.c.client).Read(ctx, &sides.Read)
+	for i, side := range sides.Keys {
+		r.c.use.noteSide(side, sides.Results[i].Value.IsHit(), known)
+	}
 	r.takeResults(ctx, r.yielded, sides)
 }
 
@@ -53,7 +61,7 @@ func (r *reading[K, V]) readKeys(ctx context.Context) {
 func (r *reading[K, V]) readKnownSides(ctx context.Context, known *yields) bool {
 	suffix, keys, all := r.c.sideSuffix(), slices.Clone(r.Keys), make([]int, len(r.Keys))
 	for place, key := range r.Keys {
-		if all[place] = place; known.hasSideValue(key + suffix) {
+		if all[place] = place; known.hasSideValue(key+suffix, r.c.source.KnownStatements()) {
 			keys[place] += suffix
 		}
 	}
@@ -63,13 +71,22 @@ func (r *reading[K, V]) readKnownSides(ctx context.Context, known *yields) bool 
 	hits := r.some(all, func(place int) string { return keys[place] })
 	hits.Stale, hits.Refresh, hits.OnlyHit, hits.Plan = false, 0, true, admission.Peek
 	hook.Of(r.c.client).Read(ctx, &hits.Read)
+	for place, side := range keys {
+		if side != r.Keys[place] && hits.Results[place].Err != nil {
+			r.c.use.noteSide(side, false, 0)
+		}
+	}
 	r.takeResults(ctx, all, hits)
 	if missed := slices.DeleteFunc(all, func(place int) bool { return r.Results[place].Err != hook.ErrMiss }); len(missed) > 0 {
-		again := r.some(missed, func(place int) string { return r.Keys[place] })
-		again.readKeys(ctx)
-		r.takeResults(ctx, missed, again)
+		r.readKeysAgain(ctx, missed)
 	}
 	return true
+}
+
+func (r *reading[K, V]) readKeysAgain(ctx context.Context, places []int) {
+	again := r.some(places, func(place int) string { return r.Keys[place] })
+	again.readKeys(ctx)
+	r.takeResults(ctx, places, again)
 }
 
 // Yields implements hook.Yielder.
@@ -119,7 +136,9 @@ func (r *reading[K, V]) takeResults(ctx context.Context, places []int, s *readin
 		if s.Keys[i] == r.Keys[place] {
 			continue
 		}
-		r.c.use.noteSide(s.Keys[i], s.Results[i].Value.IsHit())
+		if s.Results[i].Value.IsHit() {
+			r.c.use.payoff.NoteSideHit()
+		}
 		if scope.Of(ctx).IsInWrite() { // as for an announced key, no value may be made from it
 			deps.RecorderOf(ctx).Uncache()
 		}

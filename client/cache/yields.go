@@ -17,8 +17,9 @@ type yields struct {
 }
 
 type yield struct {
-	since  time.Time
-	wasHit bool // the last read of the side key
+	since      time.Time
+	wasHit     bool  // the last read of the side key
+	statements int64 // the loader's deps.Source.KnownStatements when it left the key
 }
 
 // recentYields is nil unless the kind has met another release lately, so that other hits do not pay for the map.
@@ -30,9 +31,9 @@ func (k *kindUse) recentYields() *yields {
 	return y
 }
 
-func (y *yields) hasSideValue(side string) bool {
+func (y *yields) hasSideValue(side string, statements int64) bool {
 	known, _ := y.bySideKey.Get(side)
-	return known.wasHit && time.Since(known.since) <= maxYield
+	return known.wasHit && known.statements == statements && time.Since(known.since) <= maxYield
 }
 
 // hasYieldedTooLong is called for each value of another release. After a true result, the time begins again.
@@ -55,15 +56,11 @@ func (k *kindUse) hasYieldedTooLong(side string) bool {
 	return false
 }
 
-// noteSide follows each read of a side key. Only a hit makes the next read begin there: after its first load, a program may know
-// that the key's value has its own statements.
-func (k *kindUse) noteSide(side string, isHit bool) {
-	if isHit {
-		k.payoff.NoteSideHit()
-	}
+// noteSide follows a read of a side key. Only a hit makes the next read begin there.
+func (k *kindUse) noteSide(side string, isHit bool, statements int64) {
 	if y := k.yields.Load(); y != nil {
-		if known, isKnown := y.bySideKey.Get(side); isKnown && known.wasHit != isHit {
-			y.bySideKey.Put(side, yield{known.since, isHit})
+		if known, isKnown := y.bySideKey.Get(side); isKnown && (isHit || known.wasHit) {
+			y.bySideKey.Put(side, yield{known.since, isHit, statements})
 		}
 	}
 }

@@ -57,3 +57,28 @@ func TestSchedule_Q43_NoHitsFromOtherStatements(t *testing.T) {
 		p.awaitCached(books, 2, "bees")
 	}
 }
+
+// This test does not run in parallel either.
+func TestANewBuildWithTheSameStatementsLoadsOneValue(t *testing.T) {
+	w := followed.New(t, database.Postgres, smallSchema+"; INSERT INTO book SELECT generate_series(3, 20), 1, 'Owls'").Start()
+	defer func(own func() string) { deps.Build = own }(deps.Build)
+	ids := []int{3, 4, 5, 6, 7, 8, 9}
+	for i, build := range []string{"first", "second", "second"} {
+		deps.Build = func() string { return build }
+		p := newProgram(t, w, w.Admin, client.Options{})
+		titles := p.cacheOf("SELECT title FROM book WHERE id = $1")
+		if i == 0 {
+			for _, id := range ids {
+				p.awaitCached(titles, id, "Owls")
+			}
+			continue
+		}
+		for range 3 {
+			found, err := titles.GetMany(t.Context(), ids)
+			require.NoError(t, err)
+			require.Len(t, found, len(ids))
+		}
+		require.Less(t, p.loads.Load(), int64(4), "its first load may be too early to be cached")
+		require.Zero(t, p.c.Stats().Kinds["kind1"].SideHits)
+	}
+}

@@ -28,12 +28,12 @@ func (s *Source) learnSessions(all parts.List) {
 }
 
 // judgeSession gives a hit a verdict if the loader may have another session or other statements. A loader that has not run yet has the
-// session of the client's databases. Still, a client loads one value of each kind, which shows a database that the loader opens only then.
+// session of the client's databases.
 func (s *Source) judgeSession(h *Hit, session string) {
 	if build, digest, namesStatements := strings.Cut(session, buildSeparator); namesStatements {
 		if s.statements.lack(build, digest) {
 			h.Reject(Format)
-			h.IsOfOtherRelease = true
+			h.IsOfOtherRelease = !s.refusesFirst()
 		}
 		return
 	}
@@ -43,10 +43,14 @@ func (s *Source) judgeSession(h *Hit, session string) {
 	if common := s.checker.databases.commonSession(); common != session {
 		h.Reject(Format)
 		h.IsOfOtherRelease = common != "" || s.database.Load() != nil
-	} else if !s.HasQueries() && !s.hasRefusedOne.Swap(true) {
+	} else if s.refusesFirst() {
 		h.Reject(Format)
 	}
 }
+
+// refusesFirst is true once. A client replaces one value of each kind, which shows the loader's statements, and a database that the
+// loader opens only then.
+func (s *Source) refusesFirst() bool { return !s.HasQueries() && !s.hasRefusedOne.Swap(true) }
 
 // SharesLoads reports whether the readers of two loaders may get each other's results. A nil Source has no cached queries.
 func (s *Source) SharesLoads(other *Source) bool {

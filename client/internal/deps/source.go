@@ -20,7 +20,7 @@ type Kind struct {
 	hasQueries atomic.Bool
 	formats    formats
 
-	hasRefusedOne atomic.Bool // see judgeSession
+	hasRefusedOne atomic.Bool // see refusesFirst
 }
 
 // NewKind returns a kind of which nothing is known yet.

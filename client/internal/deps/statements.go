@@ -39,17 +39,28 @@ type ranStatements struct {
 // learn returns false if a part is a real session.
 func (s *ranStatements) learn(session string) bool {
 	_, digest, ok := strings.Cut(session, buildSeparator)
-	if _, isKnown := s.digests.Load(digest); ok && !isKnown && s.count.Add(1) <= maxStatements {
-		s.digests.Store(digest, nil)
+	if ok {
+		s.add(digest)
 	}
 	return ok
 }
 
-// lack reports whether a value with this build and digest may be from other statements.
+func (s *ranStatements) add(digest string) {
+	if _, isKnown := s.digests.Load(digest); !isKnown && s.count.Load() < maxStatements {
+		s.digests.Store(strings.Clone(digest), nil)
+		s.count.Add(1)
+	}
+}
+
+// lack reports whether a value with this build and digest may be from other statements. It learns those of its own build.
 func (s *ranStatements) lack(build, digest string) bool {
 	if build == Build() {
+		s.add(digest)
 		return false
 	}
 	_, hasRun := s.digests.Load(digest)
 	return !hasRun
 }
+
+// KnownStatements grows whenever the source learns a digest. A value that it has taken for another release's may then be its own.
+func (s *Source) KnownStatements() int64 { return s.statements.count.Load() }

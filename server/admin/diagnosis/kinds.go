@@ -121,7 +121,8 @@ func twoReleases(o *api.Overview) []string {
 		return nil
 	}
 	return []string{"Two releases of a program store different values in " + strings.Join(names, ", ") + ". Both keep their hits, because one of " +
-		"them uses side keys. That ends by itself within ten minutes after the deploy."}
+		"them uses side keys. That ends by itself after a deploy. " +
+		"Programs that differ for good save some loads with kinds of their own."}
 }
 
 // whySeldom returns no problem for the causes that other checks have, and for those that are normal with the connector.
