@@ -88,7 +88,8 @@ type Options struct {
 	// 1 MiB].
 	MaxValue int
 	// NearBytes limits the copies that caches with the option cache.Near keep in this process, together with the results that
-	// sqlcache.Connector keeps there [32 MiB; negative: none].
+	// sqlcache.Connector keeps there. Typed caches use up to a quarter as much again for values that they need not decode at each
+	// hit [32 MiB; negative: none].
 	NearBytes int
 
 	// RequireCache makes Get and GetMulti fail when the cache cannot be reached, instead

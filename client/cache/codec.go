@@ -95,6 +95,11 @@ var errOtherType = errors.New("the cached value was stored by a cache of another
 
 // decode returns a stored value, whatever has become of its parts. The error says why this release cannot use it.
 func decode[V any](s *settings, v base.Value) (value V, missing bool, err error) {
+	return decodeWith[V](nil, s, "", v)
+}
+
+// decodeWith is decode that may remember the value of a key.
+func decodeWith[V any](known *decodings[V], s *settings, key string, v base.Value) (value V, missing bool, err error) {
 	if s.lacksMarkers(&v) {
 		return value, false, errors.New("the cached value was stored by an earlier loader")
 	}
@@ -110,7 +115,7 @@ func decode[V any](s *settings, v base.Value) (value V, missing bool, err error)
 	default:
 		return value, false, errors.New("the cached value was stored by another release or another program")
 	}
-	value, err = typed.Decode[V](s.format(), v.Data, v.Flags)
+	value, err = known.decode(s.format(), key, v.Data, v.Flags)
 	return value, false, err
 }
 

@@ -239,7 +239,13 @@ func (r *reading[K, V]) Decode(ctx context.Context, place int, v base.Value) err
 			return err
 		}
 	}
-	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
+	var d decoded[V]
+	if r.c.decodings != nil && v.IsHit() {
+		d.value, d.missing, d.err = decodeWith(r.c.decodings, &r.c.settings, r.Keys[place], v)
+	} else {
+		d = decodeWithin[V](ctx, &r.c.settings, v)
+	}
+	switch {
 	case d.err == errOtherType && v.IsHit():
 		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(r.Keys[place]))) // even a strict client must get through a deploy
 		return d.err

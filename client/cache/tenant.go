@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
@@ -94,9 +95,10 @@ func (u *update) tenantsOf(n *name) []string {
 
 // kindUse is how the caches of one client use a kind.
 type kindUse struct {
-	kind   string // escaped
-	values *deps.Kind
-	payoff *admission.Kind
+	kind    string // escaped
+	values  *deps.Kind
+	payoff  *admission.Kind
+	benefit local.Benefit
 
 	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
 

@@ -2,8 +2,9 @@
 package clone
 
 import (
-	"encoding/json"
+	"math/big"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/typeinfo"
@@ -25,19 +26,31 @@ func IsFlat(t reflect.Type) bool {
 	return t.Kind() <= reflect.Complex128 || t.Kind() == reflect.String
 }
 
-// For returns a function that copies what JSON or gob have decoded, or nil if the type has interfaces, private references, or references that
-// a method of its own decodes. Such a method may build cycles, or share memory on purpose. The codecs themselves build only trees.
-func For[T any]() func(T) T {
-	p, ok := plans{}.of(reflect.TypeFor[T]())
+// For returns a function that copies what JSON or gob have decoded, or nil if the type has private references, or references that a
+// method of the program decodes. Such a method may build cycles, or share memory on purpose. The codecs themselves build only trees.
+// The function gives up if an interface holds anything but a plain value or a tree of JSON.
+func For[T any]() func(T) (_ T, ok bool) {
+	t := reflect.TypeFor[T]()
+	known, isKnown := copiers.Load(t)
+	if !isKnown {
+		known, _ = copiers.LoadOrStore(t, copierOf[T](t))
+	}
+	return known.(func(T) (T, bool))
+}
+
+var copiers sync.Map // by type
+
+func copierOf[T any](t reflect.Type) func(T) (T, bool) {
+	p, ok := plans{}.of(t)
 	switch {
 	case !ok:
 		return nil
 	case p == nil:
-		return func(value T) T { return value }
+		return func(value T) (T, bool) { return value, true }
 	}
-	return func(value T) T {
-		p.detach(reflect.ValueOf(&value).Elem())
-		return value
+	return func(value T) (T, bool) {
+		ok := p.detach(reflect.ValueOf(&value).Elem())
+		return value, ok
 	}
 }
 
@@ -61,7 +74,14 @@ func (all plans) of(t reflect.Type) (p *plan, ok bool) {
 	if p = all[t]; p != nil || IsFlat(t) {
 		return p, true
 	}
-	if typeinfo.DecodesItself(t) && t != reflect.TypeFor[json.RawMessage]() {
+	switch {
+	case isImmutable(t):
+		return nil, true
+	case t == reflect.TypeFor[any]():
+		return &plan{look: detachTree}, true
+	case t == reflect.TypeFor[big.Int]():
+		return &plan{look: detachInt}, true
+	case typeinfo.DecodesItself(t) && !hasKnownDecoder(t):
 		return nil, false
 	}
 	p = new(plan)
@@ -155,6 +175,10 @@ func referred(v reflect.Value) (n int) {
 	case reflect.Pointer:
 		if !v.IsNil() && v.Type() != reflect.TypeFor[*time.Location]() { // times share theirs
 			return int(v.Type().Elem().Size()) + referred(v.Elem())
+		}
+	case reflect.Interface:
+		if !v.IsNil() {
+			return int(v.Elem().Type().Size()) + referred(v.Elem())
 		}
 	case reflect.Slice:
 		n = v.Cap() * int(v.Type().Elem().Size())

@@ -1,5 +1,6 @@
 // Package local keeps decoded values in the program's own memory: the results of the connector, and the values of typed
-// caches with the option Near. A copy is served only while the claims on its key and on its parts hold.
+// caches with the option Near. A copy is served only while the claims on its key and on its parts hold. Decodings are
+// the values of other hits.
 package local
 
 import (
@@ -45,35 +46,43 @@ func (m *Memory) Find(ctx context.Context, s *deps.Source, name uint64, began ti
 		m.Wants(name) // it has had its first read
 		return nil
 	}
+	c.noteUse()
+	return c
+}
+
+// noteUse writes only once, because every hit passes here.
+func (c *Copy) noteUse() {
 	if !c.used.Load() {
 		c.used.Store(true)
 	}
-	return c
 }
 
 // The memory of a copy with its slots in the index and the rounding of its allocations, and of each claim.
 const copyBytes, claimBytes = 240, 40
 
-// Keep adds a new copy, unless it would take more than a third of the memory.
-func (m *Memory) Keep(name uint64, c *Copy, v Value) {
+// Keep adds a new copy, unless it would take more than a third of the memory. It reports whether there was room without an eviction.
+func (m *Memory) Keep(name uint64, c *Copy, v Value) (hadRoom bool) {
 	c.name = name
 	c.Value = v
 	c.size = copyBytes + len(c.Key) + claimBytes*cap(c.claims) + v.Size()
 	if c.size > m.config.Bytes/3 {
-		return
+		return false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if old := m.byName.get(name); old != nil {
 		m.remove(old)
 	}
+	before := m.bytes
 	m.makeRoom(c.size)
+	hadRoom = m.bytes == before
 	m.bytes += c.size
 	m.order.pushBack(c)
 	m.byName.add(c)
 	if m.bytes > m.config.Bytes/freeShare && m.missed.Load() == nil {
 		m.missed.Store(newRecentNames(m.config.Bytes))
 	}
+	return hadRoom
 }
 
 // makeRoom evicts the copies that were not used since their last turn.

@@ -3,7 +3,8 @@
 //
 //	go -C internal/test/bench/clients run .
 //
-// It needs Linux, two cores, taskset, valkey-server and memcached. The servers get one core and this program another, as if they
+// It needs Linux, two cores, taskset, valkey-server, memcached and PostgreSQL.
+// The servers get one core and this program another, as if they
 // had two machines. If the kernel chose, that would decide the figures of a lone caller.
 package main
 
@@ -22,9 +23,9 @@ import (
 )
 
 type options struct {
-	server, only, profile string
-	turns                 int
-	round                 time.Duration
+	only, profile string
+	turns         int
+	round         time.Duration
 }
 
 func main() {
@@ -34,7 +35,6 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "a pattern for the names of the rows")
 	flag.StringVar(&o.profile, "profile", "",
 		"write a profile of the first row to this file, with 64 callers and without the rival")
-	flag.StringVar(&o.server, "leasecached", "", "the server program [built from this repository]")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := run(ctx, os.Stdout, o)
@@ -52,11 +52,19 @@ func run(ctx context.Context, out io.Writer, o options) error {
 	if err != nil {
 		return err
 	}
+	dir, err := os.MkdirTemp("", "leasecache-clients-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := buildPrograms(ctx, dir); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	var servers sync.WaitGroup
 	defer servers.Wait()
 	defer stop()
-	s, err := connect(ctx, &servers, o.server)
+	s, err := connect(ctx, &servers, dir)
 	if err != nil {
 		return err
 	}
@@ -81,6 +89,7 @@ func run(ctx context.Context, out io.Writer, o options) error {
 			return fmt.Errorf("%s: %w", row.name, err)
 		}
 		fmt.Fprintf(out, "| %s | %s |\n", row.name, cells)
+		s.endRow()
 	}
 	return nil
 }

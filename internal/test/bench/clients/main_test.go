@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/test/database"
 )
 
 // TestRun runs each row for a moment. That fails if its calls are not the hits, fills or invalidations that it names.
@@ -18,6 +20,9 @@ func TestRun(t *testing.T) {
 		}
 	}
 	if _, _, err := twoCores(); err != nil {
+		t.Skip(err)
+	}
+	if err := database.Postgres.Installed(); err != nil {
 		t.Skip(err)
 	}
 	var table strings.Builder

@@ -55,7 +55,8 @@ func BenchmarkNear(b *testing.B) {
 		addr, pid, err := startServer(ctx, &servers, program, args...)
 		return must(addr, err), pid
 	}
-	node, nodePID := start(must(buildLeasecached(ctx, dir)), "--listen", "127.0.0.1:$PORT", "--admin", "none", "--cluster", "127.0.0.1:"+must(freePort()),
+	must(0, buildPrograms(ctx, dir))
+	node, nodePID := start(dir+"/leasecached", "--listen", "127.0.0.1:$PORT", "--admin", "none", "--cluster", "127.0.0.1:"+must(freePort()),
 		"--data-dir", dir+"/data", "--log-level", "warn")
 	valkey, valkeyPID := start("valkey-server", "--bind", "127.0.0.1", "--port", "$PORT", "--save", "", "--loglevel", "warning")
 

@@ -3,22 +3,22 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"strconv"
 	"time"
 
 	"github.com/redis/rueidis"
 )
 
 // aside is plain cache-aside, with the methods of a typed cache.
-type aside[V any] struct {
+type aside[K comparable, V any] struct {
 	rueidis.Client
 	kind string
-	load func(id int64) V
+	text func(id K) string
+	load func(id K) V
 }
 
-func (a aside[V]) key(id int64) string { return a.kind + ":" + strconv.FormatInt(id, 10) }
+func (a aside[K, V]) key(id K) string { return a.kind + ":" + a.text(id) }
 
-func (a aside[V]) keys(ids []int64) []string {
+func (a aside[K, V]) keys(ids []K) []string {
 	keys := make([]string, len(ids))
 	for i, id := range ids {
 		keys[i] = a.key(id)
@@ -26,12 +26,12 @@ func (a aside[V]) keys(ids []int64) []string {
 	return keys
 }
 
-func (a aside[V]) fill(key string, value V) (rueidis.Completed, error) {
+func (a aside[K, V]) fill(key string, value V) (rueidis.Completed, error) {
 	data, err := json.Marshal(value)
 	return a.B().Set().Key(key).Value(rueidis.BinaryString(data)).Ex(time.Hour).Build(), err
 }
 
-func (a aside[V]) Get(ctx context.Context, id int64) (value V, _ error) {
+func (a aside[K, V]) Get(ctx context.Context, id K) (value V, _ error) {
 	key := a.key(id)
 	if err := a.Do(ctx, a.B().Get().Key(key).Build()).DecodeJSON(&value); !rueidis.IsRedisNil(err) {
 		return value, err
@@ -44,13 +44,13 @@ func (a aside[V]) Get(ctx context.Context, id int64) (value V, _ error) {
 	return value, a.Do(ctx, fill).Error()
 }
 
-func (a aside[V]) GetMany(ctx context.Context, ids []int64) (map[int64]V, error) {
+func (a aside[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 	keys := a.keys(ids)
 	replies, err := a.Do(ctx, a.B().Mget().Key(keys...).Build()).ToArray()
 	if err != nil {
 		return nil, err
 	}
-	found := make(map[int64]V, len(ids))
+	found := make(map[K]V, len(ids))
 	var fills rueidis.Commands
 	for i := range replies {
 		var value V
@@ -75,6 +75,6 @@ func (a aside[V]) GetMany(ctx context.Context, ids []int64) (map[int64]V, error)
 	return found, nil
 }
 
-func (a aside[V]) Invalidate(ctx context.Context, ids ...int64) error {
+func (a aside[K, V]) Invalidate(ctx context.Context, ids ...K) error {
 	return a.Do(ctx, a.B().Del().Key(a.keys(ids)...).Build()).Error()
 }

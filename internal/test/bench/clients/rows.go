@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -22,13 +23,19 @@ var rows = []struct {
 	name    string
 	prepare preparation
 }{
-	{"hit, 4 columns", hits(newItem, 1000, 1)},
-	{"hit, 30 columns", hits(newBooking, 1000, 1)},
-	{"hit, list of 200", hits(newBookings, 20, 1)},
-	{"hit, 200 kB", hits(newPage, 20, 1)},
-	{"`GetMany`, 10 hits", hits(newItem, 10_000, 10)},
-	{"`GetMany`, 100 hits", hits(newItem, 10_000, 100)},
-	{"`GetMany`, 5,000 hits", hits(newItem, 10_000, 5000)},
+	{"hit, 4 columns", hits(numbers, newItem, 1000, 1)},
+	{"hit, 30 columns", hits(numbers, newBooking, 1000, 1)},
+	{"hit, list of 200", hits(numbers, newBookings, 20, 1)},
+	{"hit, list of 200 with decimals", hits(numbers, newInvoice, 20, 1)},
+	{"hit, 200 kB", hits(numbers, newPage, 20, 1)},
+	{"hit, 200 kB of `[]byte`", hits(numbers, func(int64) []byte { return []byte(html) }, 20, 1)},
+	{"hit, 4 columns, text ids", hits(emails, newItem, 1000, 1)},
+	{"`GetMany`, 10 hits", hits(numbers, newItem, 10_000, 10)},
+	{"`GetMany`, 100 hits", hits(numbers, newItem, 10_000, 100)},
+	{"`GetMany`, 100 hits, text ids", hits(emails, newItem, 10_000, 100)},
+	{"`GetMany`, 5,000 hits", hits(numbers, newItem, 10_000, 5000)},
+	{"not read lately: hit, list of 200", hits(numbers, newBookings, 2000, 1)},
+	{"not read lately: `GetMany`, 100 hits", hits(numbers, newItem, 600_000, 100)},
 	{"miss, 4 columns", misses(newItem(1), 1)},
 	{"miss, 30 columns", misses(newBooking(1), 1)},
 	{"miss, list of 200", misses(newBookings(1), 1)},
@@ -36,26 +43,54 @@ var rows = []struct {
 	{"`GetMany`, 100 misses", misses(newItem(1), 100)},
 	{"`Invalidate`, 1 key", invalidations(1)},
 	{"`Invalidate`, 500 keys", invalidations(500)},
+	{"`store`: `Get`, 4 columns", storeReads},
+	{"`store`: `Set`, 4 columns", storeWrites},
+	{"`pgxcache.Wrap`: hit, 4 columns, from the node", poolHits(-1)},
+	{"`pgxcache.Wrap`: the same from its copy", poolHits(0)},
 	{"hit after a pause of 20 ms, beside gomemcache", afterPause},
 }
 
 // typed is a cache of either side.
-type typed[V any] interface {
-	Get(ctx context.Context, id int64) (V, error)
-	GetMany(ctx context.Context, ids []int64) (map[int64]V, error)
-	Invalidate(ctx context.Context, ids ...int64) error
+type typed[K comparable, V any] interface {
+	Get(ctx context.Context, id K) (V, error)
+	GetMany(ctx context.Context, ids []K) (map[K]V, error)
+	Invalidate(ctx context.Context, ids ...K) error
 }
+
+// idType makes the ids of rows from their numbers.
+type idType[K comparable] struct {
+	of     func(n int64) K
+	number func(id K) int64
+	text   func(id K) string
+}
+
+var (
+	numbers = idType[int64]{
+		of: func(n int64) int64 { return n }, number: func(id int64) int64 { return id },
+		text: func(id int64) string { return strconv.FormatInt(id, 10) },
+	}
+	emails = idType[string]{
+		of: func(n int64) string { return fmt.Sprintf("guest%d@example.org", n) },
+		number: func(id string) (n int64) {
+			_, _ = fmt.Sscanf(id, "guest%d", &n) // it is a result of the function above
+			return n
+		},
+		text: func(id string) string { return id },
+	}
+)
 
 var kinds atomic.Int64
 
-func newCaches[V any](s *sides, batch int, load func(id int64) V) (ours, theirs typed[V]) {
-	kind := fmt.Sprint("product", kinds.Add(1))
-	theirs = aside[V]{s.rueidis, kind, load}
+func newKind() string { return fmt.Sprint("product", kinds.Add(1)) }
+
+func newCaches[K comparable, V any](s *sides, ids idType[K], batch int, loadNumber func(n int64) V) (ours, theirs typed[K, V]) {
+	kind, load := newKind(), func(id K) V { return loadNumber(ids.number(id)) }
+	theirs = aside[K, V]{s.rueidis, kind, ids.text, load}
 	if batch == 1 {
-		return cache.New(s.ours, kind, func(_ context.Context, id int64) (V, error) { return load(id), nil }), theirs
+		return cache.New(s.ours, kind, func(_ context.Context, id K) (V, error) { return load(id), nil }), theirs
 	}
-	return cache.NewBatch(s.ours, kind, func(_ context.Context, ids []int64) (map[int64]V, error) {
-		found := make(map[int64]V, len(ids))
+	return cache.NewBatch(s.ours, kind, func(_ context.Context, ids []K) (map[K]V, error) {
+		found := make(map[K]V, len(ids))
 		for _, id := range ids {
 			found[id] = load(id)
 		}
@@ -63,7 +98,7 @@ func newCaches[V any](s *sides, batch int, load func(id int64) V) (ours, theirs 
 	}), theirs
 }
 
-func read[V any](ctx context.Context, from typed[V], ids []int64) error {
+func read[K comparable, V any](ctx context.Context, from typed[K, V], ids []K) error {
 	if len(ids) == 1 {
 		_, err := from.Get(ctx, ids[0])
 		return err
@@ -75,33 +110,33 @@ func read[V any](ctx context.Context, from typed[V], ids []int64) error {
 	return err
 }
 
-// shuffled returns the ids below n. Those of a program are rarely sorted.
-func shuffled(n int) []int64 {
-	ids := make([]int64, n)
-	for i, id := range rand.Perm(n) {
-		ids[i] = int64(id)
+// shuffled returns the ids of the numbers below n. Those of a program are rarely sorted.
+func (t idType[K]) shuffled(n int) []K {
+	ids := make([]K, n)
+	for i, number := range rand.Perm(n) {
+		ids[i] = t.of(int64(number))
 	}
 	return ids
 }
 
-func window(ids []int64, n int64, size int) []int64 { return ids[n%int64(len(ids)-size+1):][:size] }
+func window[K any](ids []K, n int64, size int) []K { return ids[n%int64(len(ids)-size+1):][:size] }
 
 // counts returns the check that each call has raised one of the client's counters by some number.
-func (s *sides) counts(each int, what string, counter func(client.Stats) uint64) func(calls int64) error {
-	last := counter(s.ours.Stats())
+func counts(c *client.Client, each int, what string, counter func(client.Stats) uint64) func(calls int64) error {
+	last := counter(c.Stats())
 	return func(calls int64) error {
 		before := last
-		if last = counter(s.ours.Stats()); last-before != uint64(calls)*uint64(each) {
+		if last = counter(c.Stats()); last-before != uint64(calls)*uint64(each) {
 			return fmt.Errorf("%d calls have made %d %s", calls, last-before, what)
 		}
 		return nil
 	}
 }
 
-func hits[V any](load func(id int64) V, cached, batch int) preparation {
+func hits[K comparable, V any](idType idType[K], load func(n int64) V, cached, batch int) preparation {
 	return func(ctx context.Context, s *sides) (*trial, error) {
-		ours, theirs := newCaches(s, batch, load)
-		ids := shuffled(cached)
+		ours, theirs := newCaches(s, idType, batch, load)
+		ids := idType.shuffled(cached)
 		for some := range slices.Chunk(ids, batch) {
 			if err := cmp.Or(read(ctx, ours, some), read(ctx, theirs, some)); err != nil {
 				return nil, err
@@ -110,7 +145,7 @@ func hits[V any](load func(id int64) V, cached, batch int) preparation {
 		return &trial{
 			ours:   func(ctx context.Context, n int64) error { return read(ctx, ours, window(ids, n, batch)) },
 			theirs: func(ctx context.Context, n int64) error { return read(ctx, theirs, window(ids, n, batch)) },
-			check:  s.counts(batch, "hits", func(s client.Stats) uint64 { return s.Hits }),
+			check:  counts(s.ours, batch, "hits", func(s client.Stats) uint64 { return s.Hits }),
 		}, nil
 	}
 }
@@ -118,9 +153,9 @@ func hits[V any](load func(id int64) V, cached, batch int) preparation {
 // misses reads new ids, whose loader takes no time. Both servers evict the values when they are full.
 func misses[V any](value V, batch int) preparation {
 	return func(_ context.Context, s *sides) (*trial, error) {
-		ours, theirs := newCaches(s, batch, func(int64) V { return value })
+		ours, theirs := newCaches(s, numbers, batch, func(int64) V { return value })
 		var next atomic.Int64
-		readNew := func(from typed[V]) call {
+		readNew := func(from typed[int64, V]) call {
 			return func(ctx context.Context, _ int64) error {
 				ids, end := make([]int64, batch), next.Add(int64(batch))
 				for i := range ids {
@@ -129,7 +164,7 @@ func misses[V any](value V, batch int) preparation {
 				return read(ctx, from, ids)
 			}
 		}
-		fills := s.counts(batch, "fills", func(s client.Stats) uint64 { return s.Fills })
+		fills := counts(s.ours, batch, "fills", func(s client.Stats) uint64 { return s.Fills })
 		return &trial{ours: readNew(ours), theirs: readNew(theirs), check: fills}, nil
 	}
 }
@@ -137,19 +172,19 @@ func misses[V any](value V, batch int) preparation {
 // invalidations names keys that are not cached.
 func invalidations(batch int) preparation {
 	return func(_ context.Context, s *sides) (*trial, error) {
-		ours, theirs := newCaches(s, batch, newItem)
-		ids := shuffled(100_000)
+		ours, theirs := newCaches(s, numbers, batch, newItem)
+		ids := numbers.shuffled(100_000)
 		return &trial{
 			ours:   func(ctx context.Context, n int64) error { return ours.Invalidate(ctx, window(ids, n, batch)...) },
 			theirs: func(ctx context.Context, n int64) error { return theirs.Invalidate(ctx, window(ids, n, batch)...) },
-			check:  s.counts(batch, "invalidations", func(s client.Stats) uint64 { return s.Invalidations }),
+			check:  counts(s.ours, batch, "invalidations", func(s client.Stats) uint64 { return s.Invalidations }),
 		}, nil
 	}
 }
 
 // afterPause has gomemcache on memcached as its rival, which is the faster one for a lone caller.
 func afterPause(ctx context.Context, s *sides) (*trial, error) {
-	t, err := hits(newItem, 1, 1)(ctx, s)
+	t, err := hits(numbers, newItem, 1, 1)(ctx, s)
 	if err != nil {
 		return nil, err
 	}

@@ -67,10 +67,9 @@ func freePort() (string, error) {
 	return port, err
 }
 
-// buildLeasecached builds the server of this repository into dir.
-func buildLeasecached(ctx context.Context, dir string) (string, error) {
-	program := filepath.Join(dir, "leasecached")
-	build := exec.CommandContext(ctx, "go", "-C", "../../../..", "build", "-o", program, "./cmd/leasecached")
+// buildPrograms builds leasecached and leasectl of this repository into dir.
+func buildPrograms(ctx context.Context, dir string) error {
+	build := exec.CommandContext(ctx, "go", "-C", "../../../..", "build", "-o", dir, "./cmd/leasecached", "./cmd/leasectl")
 	build.Stderr = os.Stderr
-	return program, build.Run()
+	return build.Run()
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -23,23 +25,20 @@ type sides struct {
 	ours       *client.Client
 	rueidis    rueidis.Client
 	gomemcache *memcache.Client
+
+	// For the rows with servers of their own.
+	dir        string // has leasecached and leasectl
+	serverCore string
+	servers    *sync.WaitGroup
+	afterRow   []func() // runs in reverse order
 }
 
 // timeout only ends a client that hangs. On a busy machine, the shorter defaults would end the comparison.
 const timeout = time.Minute
 
 // connect starts the servers on one core, and moves this process to another.
-func connect(ctx context.Context, servers *sync.WaitGroup, leasecached string) (*sides, error) {
-	if leasecached == "" {
-		dir, err := os.MkdirTemp("", "leasecache-clients-")
-		if err != nil {
-			return nil, err
-		}
-		defer os.RemoveAll(dir) // the running server does not need the file
-		if leasecached, err = buildLeasecached(ctx, dir); err != nil {
-			return nil, err
-		}
-	}
+func connect(ctx context.Context, servers *sync.WaitGroup, dir string) (*sides, error) {
+	leasecached := filepath.Join(dir, "leasecached")
 	theirCore, ownCore, err := twoCores()
 	if err != nil {
 		return nil, err
@@ -62,7 +61,7 @@ func connect(ctx context.Context, servers *sync.WaitGroup, leasecached string) (
 	}
 	runtime.GOMAXPROCS(1)
 
-	s := &sides{gomemcache: memcache.New(addrs[2])}
+	s := &sides{gomemcache: memcache.New(addrs[2]), dir: dir, serverCore: theirCore, servers: servers}
 	s.gomemcache.Timeout = timeout
 	if s.rueidis, err = rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs[1:2], DisableCache: true}); err != nil {
 		return nil, err
@@ -83,7 +82,15 @@ func twoCores() (first, last string, _ error) {
 
 var errCores = errors.New("this comparison needs Linux and two cores")
 
+func (s *sides) endRow() {
+	for _, end := range slices.Backward(s.afterRow) {
+		end()
+	}
+	s.afterRow = nil
+}
+
 func (s *sides) close() {
+	s.endRow()
 	_ = s.ours.Close() // the servers end anyway
 	s.rueidis.Close()
 	_ = s.gomemcache.Close()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/shopspring/decimal"
 )
 
 // item is a small row.
@@ -52,6 +54,21 @@ func newBookings(id int64) []booking {
 		list[i] = newBooking(id*int64(len(list)) + int64(i))
 	}
 	return list
+}
+
+// line is a line of an invoice.
+type line struct {
+	Position    int
+	Text        string
+	Price, Rate decimal.Decimal
+}
+
+func newInvoice(id int64) []line {
+	lines := make([]line, 200)
+	for i := range lines {
+		lines[i] = line{i, fmt.Sprint("Pencil, grade ", i), decimal.New(12_051+id+10*int64(i), -2), decimal.New(81, -3)}
+	}
+	return lines
 }
 
 // page is 200 kB of text with some markup.
