@@ -156,9 +156,12 @@ func TestSchedule_Q40_EveryWriteOfAPoolIsRead(t *testing.T) {
 		},
 		"open rows": func() error {
 			rows, err := p.Query(ctx, write+" RETURNING id")
+			if err != nil {
+				return err
+			}
 			defer rows.Close()
 			readsAtOnce()
-			return err
+			return nil
 		},
 		"an open batch": func() error {
 			results := p.SendBatch(ctx, batchOf(write))

@@ -120,7 +120,7 @@ func TestStopDuringAWarmStart(t *testing.T) {
 	require.Equal(t, len(keys), hitsOf(t, process.Start(t, o), keys))
 }
 
-func TestADefaultRestartKeepsOnlyGuardedValues(t *testing.T) {
+func TestADefaultRestartKeepsNoValueWithoutAFollower(t *testing.T) {
 	t.Parallel()
 	o := warmNode("--warm-restart", "auto")
 	o.DataDir = process.DataDir(t)
@@ -145,7 +145,7 @@ func TestADefaultRestartKeepsOnlyGuardedValues(t *testing.T) {
 	readRows()
 	for range 2 {
 		require.NoError(t, p.Stop())
-		p = process.Start(t, o)
+		p, loads = process.Start(t, o), 0
 		readRows()
 		require.Equal(t, 100, loads)
 		require.Equal(t, 100, hitsOf(t, p, carts))
