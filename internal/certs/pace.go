@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"runtime"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/access"
@@ -48,6 +49,7 @@ func (p *pace) await(nc net.Conn) error {
 		return errTooManyHandshakes
 	}
 	time.AfterFunc(handshakeEvery, done)
+	runtime.Gosched() // it wakes another thread for Go's poller, in which a node's quiet event loops wait
 	return nil
 }
 

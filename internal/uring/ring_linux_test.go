@@ -17,7 +17,7 @@ func newRing(t *testing.T, n int) *Ring {
 	t.Cleanup(runtime.UnlockOSThread)
 	r, err := New(n)
 	if err != nil && os.Getenv("LEASECACHE_REQUIRE_URING") == "" {
-		t.Skipf("no io_uring here (Linux 6.0 and a container that allows it): %v", err)
+		t.Skipf("no io_uring here (Linux 5.19 and a container that allows it): %v", err)
 	}
 	require.NoError(t, err)
 	t.Cleanup(r.Close)

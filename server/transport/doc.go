@@ -4,7 +4,7 @@
 //
 // There are two transports, with the same Handler:
 //
-//   - event loops (loop*.go, Linux only): a thread reads, executes and writes for many
+//   - event loops (loop*.go, Linux only): a goroutine reads, executes and writes for many
 //     connections, in groups
 //   - a goroutine for each connection (goroutine_conn.go)
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/leasecache/leasecache/server/reply"
 )
 
-// loopConn is a connection that an event loop serves. Only the loop's thread uses it, except
+// loopConn is a connection that an event loop serves. Only the loop's goroutine uses it, except
 // for the queue, which has its own lock, and the atomic fields.
 type loopConn struct {
 	connState

@@ -159,6 +159,7 @@ func (h *handshake) awaitTurn() error {
 	}
 	select {
 	case h.t.computing <- struct{}{}:
+		runtime.Gosched() // it wakes another thread for Go's poller, in which the quiet loops wait; see loop.pace
 		h.turn = time.Now()
 		return nil
 	case <-expired:

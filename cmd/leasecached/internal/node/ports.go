@@ -151,7 +151,7 @@ func loops(c *config.Config) int {
 }
 
 // processors is the GOMAXPROCS for the settings. It is one more than the number of
-// loops: without a spare processor Go's monitor thread considers a loop that sleeps in the
+// loops: without a spare processor Go's monitor thread considers a busy loop that sleeps in the
 // kernel to be stuck, and interrupts it every few microseconds.
 func processors(c *config.Config) int {
 	if n := loops(c); n > 0 {
