@@ -41,7 +41,7 @@ var All = []Experiment{
 	{report.Headline, false, headline},
 	{report.Large, false, largeValues},
 	{report.Latency, false, latency},
-	{report.HotKey, false, hotKey},
+	{report.Quiet, false, quiet},
 	{report.Crowds, false, crowds},
 	{report.TLS, false, tlsCost},
 	{report.Overload, true, overload},

@@ -144,14 +144,14 @@ func latency(ctx context.Context, b *Bench) {
 	}
 }
 
-// hotKey compares 1000 connections on one key with as many on all of them.
-func hotKey(ctx context.Context, b *Bench) {
-	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
-	for _, many := range b.on(servers, load.Workload{Conns: 1000}) {
-		one := many
-		one.w.Keys = 1
-		one.label, many.label = one.label+", "+report.OneKey, many.label+", "+report.ManyKeys
-		b.rounds(ctx, report.HotKey, 0, b.Scale.Rounds, b.Scale.Measure, []entry{one, many})
+// quiet measures the processor time at the usual loads of a cache, which are far below its capacity.
+func quiet(ctx context.Context, b *Bench) {
+	entries := b.on(b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize), load.Workload{Conns: 12})
+	for _, rate := range []float64{200, 3000, 10_000} {
+		for i := range entries {
+			entries[i].rate = rate
+		}
+		b.rounds(ctx, report.Quiet, rate, b.Scale.Rounds, b.Scale.Open, entries)
 	}
 }
 

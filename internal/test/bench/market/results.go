@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -17,6 +19,7 @@ import (
 // result is one stack in one situation.
 type result struct {
 	stack, situation string
+	loadsOnReplica   bool
 	turns            []*turn // one for each round
 	rival            *result
 }
@@ -119,13 +122,36 @@ func rounded(value float64) string {
 	return fmt.Sprintf("%.3g", value)
 }
 
-// save writes a line for each round. It does nothing without a path.
-func (all results) save(path string) error {
-	if path == "" {
+// save writes the results of the undisturbed stacks into one file of a directory, and after a run of all situations the others into a
+// second one. It does nothing without a directory.
+func (all results) save(dir string, hasAllSituations bool) error {
+	if dir == "" {
 		return nil
 	}
+	var calm, others results
+	for _, r := range all {
+		if !r.loadsOnReplica && (r.situation == atCapacity.name || r.situation == steadyLoad.name) {
+			calm = append(calm, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+	err := calm.write(filepath.Join(dir, "market-steady.txt"))
+	if hasAllSituations {
+		err = errors.Join(err, others.write(filepath.Join(dir, "market.txt")))
+	}
+	return err
+}
+
+// write writes the rival of each stack, and a line for each round.
+func (all results) write(path string) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "release: %s\ncpu: %s\n", build.Next, processor())
+	for _, k := range stacks {
+		if !k.IsValkey {
+			fmt.Fprintf(&text, "rival of %s: %s\n", k.Name, stacks[k.rival()].Name)
+		}
+	}
 	for _, r := range all {
 		for _, t := range r.turns {
 			round := result{turns: []*turn{t}}

@@ -25,8 +25,8 @@ type asideShop struct {
 func newAsideShop(config *setup, primary, source *pgxpool.Pool) (shop, error) {
 	options := rueidisaside.ClientOption{ClientOption: rueidis.ClientOption{
 		InitAddress:       config.Addrs,
-		PipelineMultiplex: -1, // one connection, so that all memory is in one cache
-		CacheSizeEachConn: config.Scale.CopyBytes,
+		PipelineMultiplex: -1, // one connection to each primary, so that the copies of a key are in one place
+		CacheSizeEachConn: config.Scale.CopyBytes / config.Stack.Nodes,
 		MaxFlushDelay:     20 * time.Microsecond, // its manual's advice to save processor time
 		DisableRetry:      true,
 		Dialer:            net.Dialer{Timeout: 100 * time.Millisecond},

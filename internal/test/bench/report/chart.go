@@ -9,20 +9,24 @@ import (
 // chartFile is the README's chart, beside the results.
 const chartFile = "headline.svg"
 
-// panel shows one measure of the main pair.
+// panel shows one measure.
 type panel struct {
-	title        string
-	situation    string // empty for the total of all situations
-	measure      measure
-	amongReads   bool // each figure is followed by the number of all reads
-	countServers bool // each figure is followed by the number of servers, and one node gets a bar too
+	title      string
+	market     goBenchmark
+	situation  string // empty for the total of all situations
+	measure    measure
+	pairs      []marketPair
+	amongReads bool // each figure is followed by the number of all reads
 }
 
-var panels = []panel{
-	{title: "Old values served, in all situations", measure: oldReads, amongReads: true},
-	{title: "Timely replies a second, at capacity", situation: "capacity", measure: timelyRate},
-	{title: "Cache servers' CPU per request, at capacity", situation: "capacity", measure: cacheTime, countServers: true},
-	{title: "Failed requests after a flush", situation: "a flush", measure: failures},
+func (r results) panels() []panel {
+	three, both := []marketPair{mainPair}, []marketPair{oneNodePair, mainPair}
+	return []panel{
+		{"Timely replies a second, at capacity", r.steady, "capacity", timelyRate, both, false},
+		{"Cache servers' CPU per request, at capacity", r.steady, "capacity", cacheTime, both, false},
+		{"Old values served, in bursts, deploys and faults", r.market, "", oldReads, three, true},
+		{"Failed requests after a flush", r.market, "a flush", failures, three, false},
+	}
 }
 
 // bar is the figure of one stack.
@@ -32,27 +36,23 @@ type bar struct {
 	note          string // follows the figure
 }
 
-func (p panel) bars(market goBenchmark) []bar {
+func (p panel) bars() (all []bar) {
 	const grey, blue = "#a8b0b8", "#0969da"
-	rival, own := p.figures(market, mainPair, p.measure)
-	bars := []bar{{stack: mainPair.rival, colour: grey, value: rival}, {stack: mainPair.own, colour: blue, value: own}}
-	if p.amongReads {
-		rivalReads, ownReads := p.figures(market, mainPair, allReads)
-		bars[0].note = " in " + thousands(rivalReads) + " reads"
-		bars[1].note = " in " + thousands(ownReads) + " reads"
+	for _, pair := range p.pairs {
+		rival, own := bar{stack: pair.rival(p.market), colour: grey}, bar{stack: "Leasecache, " + strings.TrimSuffix(pair.title, ": "), colour: blue}
+		rival.value, own.value = p.figures(pair, p.measure)
+		if p.amongReads {
+			rivalReads, ownReads := p.figures(pair, allReads)
+			rival.note, own.note = " in "+thousands(rivalReads)+" reads", " in "+thousands(ownReads)+" reads"
+		}
+		all = append(all, rival, own)
 	}
-	if p.countServers {
-		bars[0].note = " on one server"
-		bars[1].note = " on three nodes"
-		_, single := p.figures(market, oneNodePair, p.measure)
-		bars = append(bars, bar{stack: mainPair.own, colour: blue, value: single, note: " on one node"})
-	}
-	return bars
+	return all
 }
 
 // figures adds up the panel's situations.
-func (p panel) figures(market goBenchmark, pair marketPair, m measure) (rivalSum, ownSum float64) {
-	for _, x := range matches(market, pair) {
+func (p panel) figures(pair marketPair, m measure) (rivalSum, ownSum float64) {
+	for _, x := range matches(p.market, pair) {
 		if p.situation == "" || p.situation == x.situation {
 			rival, own := x.figures(m)
 			rivalSum += rival
@@ -63,43 +63,48 @@ func (p panel) figures(market goBenchmark, pair marketPair, m measure) (rivalSum
 }
 
 // remark returns the words that limit what the panel shows, if there are any.
-func (p panel) remark(market goBenchmark) string {
-	v := match{mainPair, market, p.situation}.judge(p.measure)
+func (p panel) remark() string {
+	v := match{mainPair, p.market, p.situation}.judge(p.measure)
 	if p.measure.pooling == totalOfRounds && v != oneRound {
 		return ""
 	}
 	return v.remark()
 }
 
-const panelWidth, panelHeight, panelsPerRow, barHeight = 440, 130, 2, 28
+const panelWidth, panelHeight, panelsPerRow, barHeight = 470, 130, 2, 28
 
-func chart(market goBenchmark) string {
-	width := panelWidth * panelsPerRow
-	height := panelHeight*len(panels)/panelsPerRow + barHeight // the last row has a third bar
+func (r results) chart() string {
+	const firstRow = panelHeight + 2*barHeight // it has four bars
+	width, height := panelWidth*panelsPerRow, firstRow+panelHeight+barHeight/2
 	var w writer
 	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d"`, width, height)
 	w.WriteString(` font-family="sans-serif" font-size="14" fill="#1f2328">` + "\n")
 	w.WriteString(`<rect width="100%" height="100%" rx="6" fill="#fff"/>` + "\n")
-	for i, p := range panels {
+	for i, p := range r.panels() {
 		column, row := i%panelsPerRow, i/panelsPerRow
-		w.printf(`<g transform="translate(%d %d)">`+"\n", 18+column*panelWidth, row*panelHeight)
-		p.draw(&w, market)
+		w.printf(`<g transform="translate(%d %d)">`+"\n", 18+column*panelWidth, row*firstRow)
+		p.draw(&w)
 		w.WriteString("</g>\n")
 	}
 	w.printf(`<text x="%d" y="%d" text-anchor="end" font-size="12" fill="#59636e">`, width-12, height-10)
-	w.printf("Leasecache %s</text>\n", html.EscapeString(market.origin.String()))
+	w.printf("%s</text>\n", html.EscapeString(r.chartOrigin()))
 	return w.String() + "</svg>\n"
 }
 
-func (p panel) draw(w *writer, market goBenchmark) {
-	const barsBegin, longestBar = 92, 150
+// chartOrigin names that of the upper panels first, if the lower ones have another.
+func (r results) chartOrigin() string {
+	return "Leasecache " + strings.Join(appendNew([]string{r.steady.origin.String()}, r.market.origin.String()), "; the last two: ")
+}
+
+func (p panel) draw(w *writer) {
+	const barsBegin, longestBar = 170, 130
 	hint := "shorter is better"
 	if p.measure.better == moreIsBetter {
 		hint = "longer is better"
 	}
 	w.printf(`<text y="30" font-size="15" font-weight="bold">%s</text>`+"\n", html.EscapeString(p.title))
-	w.printf(`<text y="48" font-size="13" fill="#59636e">%s</text>`+"\n", hint+p.remark(market))
-	bars := p.bars(market)
+	w.printf(`<text y="48" font-size="13" fill="#59636e">%s</text>`+"\n", hint+p.remark())
+	bars := p.bars()
 	largest := 1.0
 	for _, b := range bars {
 		largest = max(largest, b.value)
@@ -115,14 +120,14 @@ func (p panel) draw(w *writer, market goBenchmark) {
 }
 
 // chartText has the figures of the chart for readers who cannot see it.
-func chartText(market goBenchmark) string {
-	lines := []string{"Leasecache " + market.origin.String() + "."}
-	for _, p := range panels {
+func (r results) chartText() string {
+	lines := []string{r.chartOrigin() + "."}
+	for _, p := range r.panels() {
 		var values []string
-		for _, b := range p.bars(market) {
-			values = append(values, b.stack+" "+p.measure.format(b.value)+b.note)
+		for _, b := range p.bars() {
+			values = append(values, b.stack+": "+p.measure.format(b.value)+b.note)
 		}
-		lines = append(lines, p.title+p.remark(market)+": "+strings.Join(values, ", ")+".")
+		lines = append(lines, p.title+p.remark()+": "+strings.Join(values, "; ")+".")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -13,6 +13,7 @@ import (
 // goBenchmark is the output of a benchmark of `go test`. Each further line of a case is another round.
 type goBenchmark struct {
 	origin origin                  // from the lines "release:" and "cpu:"
+	output []byte                  // for its other settings
 	cases  []string                // in their order
 	values map[[2]string][]float64 // by case and unit
 }
@@ -38,6 +39,7 @@ func readGoBenchmark(file string) (goBenchmark, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
 	}
+	b.output = output
 	b.origin = origin{setting(output, "release"), setting(output, "cpu")}
 	for _, m := range goResult.FindAllStringSubmatch(string(output), -1) {
 		name := strings.ReplaceAll(m[1], "_", " ")

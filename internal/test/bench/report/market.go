@@ -6,8 +6,11 @@ import (
 	"strings"
 )
 
-// marketFile has the results of `make market`, with a line for each round.
-const marketFile = "market.txt"
+// The results of `make market`, with a line for each round. Those at capacity and at a steady load can be measured alone.
+const (
+	steadyFile = "market-steady.txt"
+	marketFile = "market.txt"
+)
 
 // marketText has the method, and what the results mean. It is written by hand, and has the name of each table in a comment.
 //
@@ -21,25 +24,38 @@ type marketTable struct {
 	columns      []measure
 }
 
-func marketTables(market goBenchmark) []marketTable {
-	onPrimary := matches(market, mainPair, durablePair, oneNodePair)
+func marketTables(steady, market goBenchmark) []marketTable {
+	calm, disturbed := matches(steady, oneNodePair, mainPair, durablePair), matches(market, oneNodePair, mainPair, durablePair)
 	return []marketTable{
-		{"cores", "cores, calculated from", only(onPrimary, "capacity", "steady"), coreColumns},
-		{"primary", "", onPrimary, primaryColumns},
-		{"flush", "", only(onPrimary, "a flush"), flushColumns},
+		{"steady", "", calm, steadyColumns},
+		{"cores", "cores, calculated from", calm, coreColumns},
+		{"primary", "", disturbed, primaryColumns},
+		{"flush", "", only(disturbed, "a flush"), flushColumns},
 		{"standby", "", matches(market, standbyPair), standbyColumns},
 	}
 }
 
-func marketSection(market goBenchmark) string {
+func marketSection(steady, market goBenchmark) string {
 	if len(market.cases) == 0 {
 		return ""
 	}
 	text := marketText
-	for _, table := range marketTables(market) {
-		text = strings.Replace(text, "<!-- table "+table.name+" -->\n", table.String()+market.origin.caption(), 1)
+	for _, table := range marketTables(steady, market) {
+		text = strings.Replace(text, "<!-- table "+table.name+" -->\n", table.String()+table.caption(), 1)
 	}
 	return text
+}
+
+// caption names the release, and the rival of each pair.
+func (t marketTable) caption() string {
+	if len(t.rows) == 0 {
+		return ""
+	}
+	var rivals []string
+	for _, x := range t.rows {
+		rivals = appendNew(rivals, x.title+x.rival(x.market))
+	}
+	return "*Leasecache " + t.rows[0].market.origin.String() + ". The rivals are, for " + strings.Join(rivals, "; ") + ".*\n\n"
 }
 
 func (t marketTable) String() string {
@@ -65,6 +81,7 @@ func only(all []match, situations ...string) []match {
 }
 
 var (
+	steadyColumns  = []measure{timelyRate, slowestTime, trips, oldReads, allReads, failures}
 	primaryColumns = []measure{timelyRate, slowestTime, databaseTime, trips, oldReads, allReads, failures, lostCarts}
 	standbyColumns = []measure{timelyRate, slowestTime, primaryTime, standbyTime, trips, oldReads, allReads, failures}
 )

@@ -46,8 +46,8 @@ func cells(m measure, rows ...string) (names []string) {
 }
 
 // confirmedLosses returns the cells of all tables that the rival wins.
-func confirmedLosses(market goBenchmark) (lost []string) {
-	for _, table := range marketTables(market) {
+func confirmedLosses(steady, market goBenchmark) (lost []string) {
+	for _, table := range marketTables(steady, market) {
 		for _, m := range table.columns {
 			for _, x := range table.rows {
 				if m.pooling != totalOfRounds && x.judge(m) == rivalWins {
@@ -73,10 +73,10 @@ func TestThePageNamesExactlyTheConfirmedLosses(t *testing.T) {
 
 	stored, err := readResults("../../../../docs/reference")
 	require.NoError(t, err)
-	require.ElementsMatch(t, confirmedLosses(stored.market), named, "list A has the losses, and list B what the page names")
+	require.ElementsMatch(t, confirmedLosses(stored.steady, stored.market), named, "list A has the losses, and list B what the page names")
 }
 
 // Neither the p99 of three rounds in five nor the timely replies of the one flush are confirmed losses.
 func TestOnlyALossThatRepeatsIsConfirmed(t *testing.T) {
-	require.Equal(t, cells(cacheTime, "capacity"), confirmedLosses(smallMarket(t)))
+	require.Equal(t, cells(cacheTime, "three nodes: capacity"), confirmedLosses(smallMarket(t), smallMarket(t)))
 }

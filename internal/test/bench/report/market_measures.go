@@ -5,18 +5,22 @@ import (
 	"strings"
 )
 
-// marketPair is two stacks that the page compares. Both load from the same database.
+// marketPair is one of our stacks and its rival, which the results name.
 type marketPair struct {
-	rival, own string
-	title      string // precedes a situation in a table
+	own   string
+	title string // precedes a situation in a table
 }
 
 var (
-	mainPair    = marketPair{"Valkey", "Leasecache", ""}
-	durablePair = marketPair{"Valkey with a replica", "Leasecache, durable", "durable: "}
-	oneNodePair = marketPair{"Valkey", "Leasecache, one node", "one node: "}
-	standbyPair = marketPair{"Valkey, loads on the standby", "Leasecache, loads on the standby", "standby: "}
+	oneNodePair = marketPair{"Leasecache, one node", "one node: "}
+	mainPair    = marketPair{"Leasecache", "three nodes: "}
+	durablePair = marketPair{"Leasecache, durable", "durable: "}
+	standbyPair = marketPair{"Leasecache, loads on the standby", "standby: "}
 )
+
+func (p marketPair) rival(market goBenchmark) string {
+	return setting(market.output, "rival of "+p.own)
+}
 
 // pooling is how the rounds of a measure become one figure.
 type pooling int
@@ -109,7 +113,7 @@ func matches(market goBenchmark, pairs ...marketPair) (all []match) {
 }
 
 func (x match) ownCase() string   { return x.situation + "/" + x.own }
-func (x match) rivalCase() string { return x.situation + "/" + x.rival }
+func (x match) rivalCase() string { return x.situation + "/" + x.rival(x.market) }
 
 func (x match) figures(m measure) (rival, own float64) {
 	return m.figure(x.market, x.rivalCase()), m.figure(x.market, x.ownCase())

@@ -14,6 +14,8 @@ import (
 // round with three times the requests.
 func smallMarket(t *testing.T) goBenchmark {
 	var text strings.Builder
+	text.WriteString("rival of Leasecache: Valkey\nrival of Leasecache, one node: Valkey\n")
+	text.WriteString("rival of Leasecache, loads on the standby: Valkey, loads on the standby\n")
 	line := func(name string, timely, p99, shop, cache, requests, old, failed, shed int) {
 		fmt.Fprintf(&text, "BenchmarkMarket/%s\t1\t%d timely/s\t%d p99-µs\t%d instances-µs\t%d cache-µs\t%d requests\t%d old\t%d failed\t%d shed",
 			name, timely, p99, shop, cache, requests, old, failed, shed)
@@ -41,35 +43,38 @@ func smallMarket(t *testing.T) goBenchmark {
 	return market
 }
 
+func smallSection(t *testing.T) string { return marketSection(smallMarket(t), smallMarket(t)) }
+
 func TestTheMarketplaceMarksOnlyWinnersThatRepeat(t *testing.T) {
-	text := marketSection(smallMarket(t))
-	require.Contains(t, text, "| capacity | 10k → **16k** | 26 ms → 107 ms, no clear difference | 5 µs → 5 µs, no clear difference |")
+	text := smallSection(t)
+	require.Contains(t, text, "| three nodes: capacity | 10k → **16k** | 26 ms → 107 ms, no clear difference | 5 µs → 5 µs, no clear difference |")
 	require.Contains(t, text, "| 5 → 0 | 21k → 15k | 0 → 0 | 0 → 0 |\n", "counts are totals")
 	require.Contains(t, text,
-		"| a flush, one round | 4k → 2k | 2 s → 2 s | 5 µs → 5 µs | 0.01 → 0.01 | 40 → 0 | 3k → 3k | 194k → 33.2k | 0 → 0 |")
-	require.Contains(t, text, "| a flush, one round | 90k → 700 | 30 s → 30 s | 16 s → 16 s | over two minutes → over two minutes |")
+		"| three nodes: a flush, one round | 4k → 2k | 2 s → 2 s | 5 µs → 5 µs | 0.01 → 0.01 | 40 → 0 | 3k → 3k | 194k → 33.2k | 0 → 0 |")
+	require.Contains(t, text, "| three nodes: a flush, one round | 90k → 700 | 30 s → 30 s | 16 s → 16 s | over two minutes → over two minutes |")
 }
 
 func TestTheStandbysPairHasATableOfItsOwn(t *testing.T) {
-	before, after, _ := strings.Cut(marketSection(smallMarket(t)), "### Loads on the standby")
+	before, after, _ := strings.Cut(smallSection(t), "### Loads on the standby")
 	require.NotContains(t, before, "| standby: ")
 	require.Regexp(t, `\| standby: a lagging replica \| 6k → 6k.* \| 4 µs → 4 µs.* \| 1 µs → 1 µs.* \| 500 → 0 \| 30k → 30k \|`, after)
+	require.Contains(t, after, "The rivals are, for standby: Valkey, loads on the standby.*")
 	require.NotContains(t, before+after, "<!-- table")
 }
 
 func TestCoresAreCalculatedFromProcessorTimes(t *testing.T) {
-	require.Contains(t, marketSection(smallMarket(t)),
-		"| capacity | 10.0 → **5.0** | **1.0** → 2.0 | 0.5 → 0.5, no clear difference | 11.5 → **7.5** |")
+	require.Contains(t, smallSection(t),
+		"| three nodes: capacity | 10.0 → **5.0** | **1.0** → 2.0 | 0.5 → 0.5, no clear difference | 11.5 → **7.5** |")
 }
 
 func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
-	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{market: smallMarket(t)})
+	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{steady: smallMarket(t), market: smallMarket(t)})
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
 	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "in all situations: Valkey 45 in 24k reads, Leasecache 0 in 18k reads.", "without those on the standby")
-	require.Contains(t, text, "Valkey 10 µs on one server, Leasecache 20 µs on three nodes, Leasecache 10 µs on one node.")
-	require.Contains(t, text, "after a flush, one round: Valkey 194k, Leasecache 33.2k.")
+	require.Contains(t, text, "and faults: Valkey: 45 in 24k reads; Leasecache, three nodes: 0 in 18k reads.", "without those on the standby")
+	require.Contains(t, text, "Valkey: 10 µs; Leasecache, one node: 10 µs; Valkey: 10 µs; Leasecache, three nodes: 20 µs.")
+	require.Contains(t, text, "after a flush, one round: Valkey: 194k; Leasecache, three nodes: 33.2k.")
 	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
 		_, err := readme(broken, results{})
 		require.Error(t, err)

@@ -5,7 +5,7 @@ const (
 	Headline = "headline"
 	Large    = "large"
 	Latency  = "latency"
-	HotKey   = "hotkey"
+	Quiet    = "quiet"
 	Crowds   = "crowds"
 	TLS      = "tls"
 	Overload = "overload"
@@ -114,11 +114,9 @@ const (
 	OwnLoad  = "share of its own peak"
 	SameLoad = "share of the lowest peak"
 
-	OneKey   = "one key"
-	ManyKeys = "many keys"
-	NoCrowd  = "nobody else"
-	Idling   = "idle"
-	WithTLS  = "with TLS"
+	NoCrowd = "nobody else"
+	Idling  = "idle"
+	WithTLS = "with TLS"
 
 	WithTier  = "with disk"
 	NoTier    = "memory alone"

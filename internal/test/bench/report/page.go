@@ -69,7 +69,8 @@ That page also shows how much ` + "`Update`" + ` lowers the rate of small writes
 ## How to run it
 
 ` + "```" + `
-make market     # the marketplace, in under 45 minutes; ONLY=burst runs one situation of a small one
+make market     # the marketplace, in under an hour; ONLY=burst runs one situation of a small one
+make market ARGS='-situations steady'   # only its capacity and its steady load, in about ten minutes
 make netbench   # round trips, the connector and copies, in about eight minutes
 make bench      # the servers, in about 45 minutes; BENCH=quick takes a few
 go run ./internal/test/bench -run headline,tls   # single experiments; -help has the options
@@ -82,12 +83,14 @@ durable keys and the follower.
 
 // results are all that is stored beside the page.
 type results struct {
-	runs                           []*Run
-	market, forum, copies, drivers goBenchmark
+	runs                                   []*Run
+	steady, market, forum, copies, drivers goBenchmark
 }
 
 func readResults(out string) (r results, err error) {
-	files := map[string]*goBenchmark{marketFile: &r.market, forumFile: &r.forum, nearFile: &r.copies, driversFile: &r.drivers}
+	files := map[string]*goBenchmark{
+		steadyFile: &r.steady, marketFile: &r.market, forumFile: &r.forum, nearFile: &r.copies, driversFile: &r.drivers,
+	}
 	for file, into := range files {
 		if *into, err = readGoBenchmark(filepath.Join(out, Dir, file)); err != nil {
 			return r, err
@@ -99,11 +102,11 @@ func readResults(out string) (r results, err error) {
 
 // files returns the two pages and the chart by their paths.
 func (r results) files() map[string]string {
-	programs := marketSection(r.market) + driversSection(r.drivers) + forumSection(r.forum) + nearSection(r.copies)
+	programs := marketSection(r.steady, r.market) + driversSection(r.drivers) + forumSection(r.forum) + nearSection(r.copies)
 	return map[string]string{
 		Name:                          heading + programs + footer,
 		ServersPage:                   render(r.runs),
-		filepath.Join(Dir, chartFile): chart(r.market),
+		filepath.Join(Dir, chartFile): r.chart(),
 	}
 }
 

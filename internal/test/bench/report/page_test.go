@@ -57,11 +57,9 @@ func point(c string, x float64, server string, times float64) Point {
 
 func everything() []*Run {
 	zero := []float64{0}
-	hot := made(HotKey, nil, nil)
 	crowd := made(Crowds, []string{"10 × idle", Idling}, zero)
 	head := made(Headline, compared, zero)
 	for _, s := range tested {
-		hot.Points = append(hot.Points, point(HotKey, 0, s.Name+", "+OneKey, 1), point(HotKey, 0, s.Name+", "+ManyKeys, 2))
 		crowd.Points = append(crowd.Points, point("10 × idle", 0, s.Name+", "+NoCrowd, 1))
 	}
 	for name, times := range map[string]float64{ThreeNodes: 2.5, NoRing: 1.5, WithLease: 1.05} {
@@ -84,7 +82,7 @@ func everything() []*Run {
 	return []*Run{
 		head,
 		made(Latency, []string{OwnLoad, SameLoad}, []float64{0.5, 0.8}),
-		hot, crowd, secure, made(Overload, []string{Overload}, zero),
+		made(Quiet, []string{Quiet}, []float64{200, 3000}), crowd, secure, made(Overload, []string{Overload}, zero),
 		made(Memory, []string{Memory}, []float64{100, 1000}),
 		made(Full, []string{Full}, []float64{1e6, 1e7}),
 		made(Share, []string{Share}, []float64{1000}),
@@ -165,8 +163,8 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const remedy = "go run ./internal/test/bench -render"
 	all, err := readResults(docs)
 	require.NoError(t, err)
-	for _, p := range panels {
-		require.Positive(t, p.bars(all.market)[0].value, "the chart lacks a result: %s", p.title)
+	for _, p := range all.panels() {
+		require.Positive(t, p.bars()[0].value, "the chart lacks a result: %s", p.title)
 	}
 	for name, want := range all.files() {
 		got, err := os.ReadFile(filepath.Join(docs, name))

@@ -37,6 +37,6 @@ func readme(text string, all results) (string, error) {
 	if !found {
 		return "", errors.New("the comments around the figures are missing")
 	}
-	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n", chartText(all.market), Dir, chartFile)
+	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n", all.chartText(), Dir, chartFile)
 	return before + readmeBegin + image + readmeEnd + after, nil
 }

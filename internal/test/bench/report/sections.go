@@ -28,7 +28,8 @@ With less of that search, live values were evicted while expired ones stayed.`, 
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
 request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
 † means that the generator itself was late by over a quarter of the p99.`, latency},
-	{HotKey, underLoad, `1000 connections get either one key or all keys.`, hotKey},
+	{Quiet, underLoad, `12 connections send gets at random times, far below the capacity. Cells show the server's processor time for a request in µs,
+and its ratio to that of leasecached. Most of that time is the kernel's, which wakes the server and sends the reply.`, quiet},
 	{Crowds, underLoad, `The share of their throughput that 50 connections keep beside misbehaving ones.`, crowds},
 	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
 	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../../operate/cluster.md#overload).

@@ -109,10 +109,19 @@ func lateMark(p *Point) string {
 	return ""
 }
 
-func hotKey(w *writer, r *Run) {
-	own := r.Servers[0].Name
-	w.printf("With one key, %s has %s times the throughput.\n", own,
-		ratio(r.find(HotKey, 0, own+", "+OneKey), KeysPerSecond, r.find(HotKey, 0, own+", "+ManyKeys), KeysPerSecond))
+func quiet(w *writer, r *Run) {
+	own, rates := r.Servers[0].Name, axis(r, Quiet)
+	var labels []string
+	for _, rate := range rates {
+		labels = append(labels, thousands(rate))
+	}
+	w.byServer(r, "requests a second", labels, func(row int, s Server) string {
+		p := r.find(Quiet, rates[row], s.Name)
+		if s.Name == own {
+			return number(p.mean(CPU), 1)
+		}
+		return number(p.mean(CPU), 1) + ", " + judgedRatio(p, r.find(Quiet, rates[row], own))
+	})
 }
 
 func crowds(w *writer, r *Run) {
