@@ -97,7 +97,7 @@ func (r results) chartOrigin() string {
 }
 
 func (p panel) draw(w *writer) {
-	const barsBegin, longestBar = 170, 130
+	const barsBegin, longestBar = 185, 115
 	hint := "shorter is better"
 	if p.measure.better == moreIsBetter {
 		hint = "longer is better"

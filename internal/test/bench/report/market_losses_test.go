@@ -16,25 +16,24 @@ var claims = []struct {
 	words string
 	cells []string
 }{
-	{"Its server needs half the processor time of three nodes,", cells(cacheTime, "capacity", "steady")},
-	{"and less than half with durable carts.", cells(cacheTime, "durable: capacity", "durable: steady")},
-	{"At a steady load, it also needs less than one node,", cells(cacheTime, "one node: steady")},
-	{"and a tenth less than three if the shop and the databases count too.", cells(wholeTime, "steady", "durable: steady")},
-	{"Its databases, which check no fence, work less in a burst,",
-		cells(databaseTime, "a burst", "durable: a burst", "one node: a burst")},
-	{"a flash sale", cells(databaseTime, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
-	{"or a deploy.", cells(databaseTime, "a deploy", "durable: a deploy", "one node: a deploy")},
-	{"They also work less at a steady load without durable carts,", cells(databaseTime, "steady", "one node: steady")},
-	{"and at capacity with them.", cells(databaseTime, "durable: capacity")},
+	{"At a steady load, its servers need less processor time, against one node as against three.", cells(cacheTime, everyPair("steady")...)},
+	{"Its databases, which check no fence, work less in a burst,", cells(databaseTime, everyPair("a burst")...)},
+	{"a flash sale", cells(databaseTime, everyPair("a flash sale")...)},
+	{"or a deploy.", cells(databaseTime, everyPair("a deploy")...)},
+	{"They also work less at a steady load, if we have three nodes.", cells(databaseTime, "three nodes: steady", "durable: steady")},
 	{"If both sides load from a standby, its primary works less,",
 		cells(primaryTime, "standby: steady", "standby: a lagging replica")},
 	{"and during a lag its standby too.", cells(standbyTime, "standby: a lagging replica")},
-	{"It queries the databases less often in a flash sale,",
-		cells(trips, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
-	{"in a deploy,", cells(trips, "a deploy", "durable: a deploy", "one node: a deploy")},
+	{"It queries the databases less often in a flash sale,", cells(trips, everyPair("a flash sale")...)},
+	{"in a deploy,", cells(trips, everyPair("a deploy")...)},
 	{"and with loads from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
 	{"In a deploy, when copies are cold and requests wait for a core, " +
-		"its p99 is lower than that of three nodes without durable carts.", cells(slowestTime, "a deploy")},
+		"its p99 is lower than that of three nodes without durable carts.", cells(slowestTime, "three nodes: a deploy")},
+}
+
+// everyPair returns the rows of a situation, except for the pair that loads from the standby.
+func everyPair(situation string) []string {
+	return []string{"one node: " + situation, "three nodes: " + situation, "durable: " + situation}
 }
 
 // cells names a measure by its units, because two tables have it under different titles.
