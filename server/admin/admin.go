@@ -57,6 +57,7 @@ type Server struct {
 	metrics         *prometheus.Registry
 	certificates    func() []*x509.Certificate
 	dataDir         string
+	failedLogins    atomic.Uint64
 	asked           atomic.Pointer[time.Time] // when /readyz was last requested
 
 	ctx    context.Context // ends with Stop

@@ -102,6 +102,28 @@ func (s *Server) durable(r *http.Request) (any, error) {
 	return out, nil
 }
 
+// placements groups the shards by the nodes that have their durable values. It returns nothing without durable keys.
+func (s *Server) placements() (all []api.Placement) {
+	if s.cluster == nil || len(s.srv.Durable()) == 0 {
+		return nil
+	}
+	for _, sh := range s.cluster.Overview().Shards {
+		nodes, isWaiting := sh.WaitsFor, len(sh.WaitsFor) > 0
+		if !isWaiting {
+			nodes = slices.DeleteFunc([]string{sh.Owner, sh.Backup}, func(node string) bool { return node == "" })
+		}
+		slices.Sort(nodes)
+		i := slices.IndexFunc(all, func(p api.Placement) bool { return p.Waiting == isWaiting && slices.Equal(p.Nodes, nodes) })
+		switch {
+		case i >= 0:
+			all[i].Shards++
+		case len(nodes) > 0:
+			all = append(all, api.Placement{Nodes: nodes, Shards: 1, Waiting: isWaiting})
+		}
+	}
+	return all
+}
+
 func (s *Server) askDurable(ctx context.Context, query url.Values) ([]durablePart, []api.NodeError) {
 	return decodeReplies[durablePart](s.ask(ctx, s.liveMembers(), api.PathDurable, query))
 }

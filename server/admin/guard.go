@@ -36,10 +36,14 @@ func (s *Server) guard(routes http.Handler) http.Handler {
 		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
 		if refusal != nil {
 			record, event := audit.Refusal, "access denied"
+			_, _, hasToken := tokenOf(r)
 			switch {
 			case refusal.status == http.StatusServiceUnavailable:
 				record, event = audit.Act, "cannot check a login yet"
-			case fromDashboard(r) && refusal.status == http.StatusUnauthorized && r.Header.Get("Authorization") == "":
+			case refusal.status == http.StatusUnauthorized && hasToken:
+				record = audit.Act // the failed login is the refusal, and has been recorded
+				s.failedLogins.Add(1)
+			case fromDashboard(r) && refusal.status == http.StatusUnauthorized:
 				record = audit.Act // that is how the page learns to show its form, and no sign of a problem
 			}
 			record(event, user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
@@ -98,11 +102,7 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 	if r.TLS != nil {
 		certified, role = certs.Identity(*r.TLS)
 	}
-	name, secret, hasToken := r.BasicAuth()
-	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		name, secret, _ = strings.Cut(token, ":")
-		hasToken = true
-	}
+	name, secret, hasToken := tokenOf(r)
 	switch users := s.srv.Users(); {
 	case s.isRebound(r):
 		return refuse(http.StatusForbidden, "a browser must call this port by its address or as localhost; for other names start the node with --admin-login")
@@ -129,6 +129,14 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 	}
 	return refuse(http.StatusUnauthorized, "this port needs an administrator's certificate (leasectl --tls-dir CA-DIR/admin) "+
 		"or token (--token-file, LEASECTL_TOKEN)")
+}
+
+func tokenOf(r *http.Request) (name, secret string, ok bool) {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		name, secret, _ = strings.Cut(token, ":")
+		return name, secret, true
+	}
+	return r.BasicAuth()
 }
 
 // needsLogin is true whenever clients may have to log in, because the API shows their values, and can add an administrator.

@@ -44,7 +44,7 @@ func (s *Server) sample() sample {
 			OutOfMemory:    float64(n.Leases.Dropped + n.Crowded),
 			RefusedConns:   float64(n.Rejected + n.RejectedByAddress),
 			BinaryConns:    float64(n.Foreign["binary"]),
-			FailedLogins:   float64(n.BadLogins),
+			FailedLogins:   float64(n.BadLogins + s.failedLogins.Load()),
 			Denied:         float64(s.srv.Users().Audit.Refusals()),
 			FailedTLS:      float64(n.HandshakeFailures + n.PlaintextRejected),
 
@@ -56,6 +56,9 @@ func (s *Server) sample() sample {
 		},
 	}
 	for _, c := range n.Commands {
+		if c.Verb == "lm" { // clients ask for the map of the shards even while they are idle
+			continue
+		}
 		out.totals.Requests += float64(c.N)
 		switch {
 		case c.Outcome == "unavailable":

@@ -1,14 +1,17 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -29,6 +32,12 @@ const keyIsInShard = "the key is in shard"
 
 // ownerError replaces the error of a node that does not serve the key. The new error names the owner.
 func (s *Server) ownerError(key []byte, err error) error {
+	if errors.Is(err, durable.ErrAway) {
+		id, _ := s.srv.OwnerOf(key)
+		nodes := cmp.Or(strings.Join(s.cluster.Overview().Shards[id].WaitsFor, " or "), "a node that has just returned")
+		return httpError{http.StatusServiceUnavailable, fmt.Sprintf("%s %d, whose durable keys wait for %s: "+
+			"no serving node has their values", keyIsInShard, id, nodes)}
+	}
 	if !errors.Is(err, owner.ErrNotOwner) || s.cluster == nil {
 		return err
 	}
@@ -64,7 +73,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 	}
 	out := api.Inspect{
 		Name: api.NameOf(key), Shard: uint32(v.Shard.ID), Epoch: uint64(v.Shard.State.Epoch),
-		Answer: answerOf(&v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
+		Answer: s.answerOf(key, &v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
 		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
 		DoubtBelow: api.Token(v.Shard.State.FenceBelow()), ClosedForMS: millis(v.Shard.State.ClosedFor),
@@ -95,7 +104,7 @@ func holdersJSON(views []holders.View) (list []api.Holder) {
 
 // answerOf derives what an lg without flags would get from the reply to a peek: for such a
 // reader a stale value is a miss, and a miss gives a lease or a wait.
-func answerOf(v *owner.KeyView) string {
+func (s *Server) answerOf(key []byte, v *owner.KeyView) string {
 	switch {
 	case v.Answer.Kind == lease.UseSource && v.Shard.State.ClosedFor > 0:
 		return api.AnswerClosed
@@ -107,6 +116,8 @@ func answerOf(v *owner.KeyView) string {
 		return api.AnswerDoubt
 	case v.Answer.Kind == lease.Hit && !v.Answer.Stale:
 		return api.AnswerHit
+	case s.srv.Durable().Cover(key):
+		return api.AnswerDurable
 	case v.Lease.Lease != 0 && v.Lease.LeaseLeft > 0:
 		return api.AnswerWait
 	}
@@ -148,7 +159,7 @@ func (s *Server) get(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := api.Get{Name: api.NameOf(key), Answer: answerOf(&v), Found: v.Found && !v.Answer.Stale, Data: []byte{}}
+	out := api.Get{Name: api.NameOf(key), Answer: s.answerOf(key, &v), Found: v.Found && !v.Answer.Stale, Data: []byte{}}
 	if out.Found {
 		out.Meta, out.Data = hideTags(r, valueJSON(&v, now)), v.Item.Value
 	}

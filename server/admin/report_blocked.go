@@ -20,6 +20,7 @@ type blockedKeys struct {
 	walked time.Duration
 	seen   map[blocker]time.Duration
 	worst  []api.Blocked
+	more   int // keys that worst leaves out
 
 	crowded   api.Blocked // the load with the most waiting readers
 	crowdedAt time.Duration
@@ -37,7 +38,7 @@ type keyWalk func(func(shard.ID, lease.KeyState) bool)
 func (b *blockedKeys) update(now *sample, keys keyWalk) {
 	switch {
 	case now.parked+now.intents+now.doubts == 0:
-		b.seen, b.worst = nil, nil
+		b.seen, b.worst, b.more = nil, nil, 0
 	case now.at-b.walked >= walkEvery, now.parked >= max(manyParked, 2*b.crowded.Parked):
 		b.walk(now.at, keys)
 	}
@@ -74,10 +75,13 @@ func (b *blockedKeys) walk(now time.Duration, keys keyWalk) {
 		}
 	}
 	b.walked, b.seen, b.worst = now, seen, diagnosis.WorstBlocked(found)
+	b.more = len(found) - len(b.worst)
 }
 
-func (b *blockedKeys) describe(r *api.Report) {
+func (b *blockedKeys) describe(now time.Duration, r *api.Report) {
+	r.MoreBlocked = int64(b.more)
 	for _, k := range b.worst {
+		k.ForMS += (now - b.walked).Milliseconds()
 		k.Node = r.Status.Node
 		r.Blocked = append(r.Blocked, k)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/lease"
@@ -214,7 +215,11 @@ func (t *eventTally) report() api.Report {
 // with a digit. Without a colon or slash, it is the text before the first digit.
 func keyPrefix(key []byte) []byte {
 	const separators, digits = ":/", "0123456789"
-	key = key[:min(len(key), maxPrefixBytes)]
+	end := min(len(key), maxPrefixBytes)
+	for end < len(key) && utf8.Valid(key) && !utf8.RuneStart(key[end]) { // text stays text
+		end--
+	}
+	key = key[:end]
 	first := bytes.IndexAny(key, separators) + 1
 	if id := bytes.IndexAny(key[first:], digits); id >= 0 {
 		key = key[:first+id]

@@ -66,9 +66,14 @@ export const state = (tone, text) => html("span", { class: `state ${tone}` }, te
 
 export const muted = (text) => html("p", { class: "muted" }, text);
 
+/**
+ * words wraps each word of a command, so that a line ends between words, and not after a dash.
+ * @type {(text: string) => unknown[]}
+ */
+export const words = (text) => text.split(" ").map((word, i) => [i > 0 && " ", html("span", {}, word)]);
+
 /** @type {(text: string) => Element} */
-export const command = (text) =>
-  html("code", { class: "command", tabindex: 0 }, text.split(" ").map((word, i) => [i > 0 && " ", html("span", {}, word)]));
+export const command = (text) => html("code", { class: "command", tabindex: 0 }, words(text));
 
 // The focus selects a command, as a click does, so that the keyboard can copy it.
 document.addEventListener("focusin", ({ target }) => target.matches(".command") && getSelection().selectAllChildren(target));

@@ -1,10 +1,10 @@
 // @ts-check
 // What leasectl doctor would say, and the first step for a cluster that has had no client.
 
-import { byId, command, html, muted, show } from "./dom.js";
+import { byId, command, html, muted, show, words } from "./dom.js";
 import { plural } from "./format.js";
 
-/** @import {Overview} from "./types.js" */
+/** @import {Overview, Status} from "./types.js" */
 
 /**
  * The server sorts the findings, the worst first.
@@ -24,11 +24,28 @@ export function showFindings(overview) {
 }
 
 /** @type {(text: string) => unknown[]} */
-const withCode = (text) => text.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part));
+const withCode = (text) => text.split("`").map((part, i) => (i % 2 ? html("code", {}, words(part)) : part));
+
+/**
+ * The command lm asks for the map of the shards, which a client does without any request of its program.
+ * @type {(status: Status) => boolean}
+ */
+const isIdle = ({ memory, commands }) => memory.items === 0 && Object.entries(commands).every(([verb, n]) => verb === "lm" || n === 0);
+
+/** @type {Record<string, string>} */
+const placeholders = {
+  "TOKEN-FILE": "a file with one line, USER:SECRET, as you typed them to log in",
+  "CA-FILE": "the ca.crt of the cluster",
+  "CERTIFICATE-DIR": "the directory with your ca.crt, tls.crt and tls.key",
+};
+
+/** @type {(text: string) => Element[]} */
+const legend = (text) =>
+  Object.entries(placeholders).filter(([word]) => text.includes(word)).map(([word, meaning]) => muted(`${word} is ${meaning}.`));
 
 /** @type {(overview: Overview) => unknown} */
 function firstStep({ nodes, node, viewer }) {
-  const isUnused = nodes.every(({ report }) => report?.status.memory.items === 0 && !Object.values(report.status.commands).some(Boolean));
+  const isUnused = nodes.every(({ report }) => report && isIdle(report.status));
   const own = nodes.find((n) => n.id === node);
   if (!isUnused || !viewer || !own) return false;
   return html("li", { class: "accent", id: "first-step" },
@@ -37,5 +54,6 @@ function firstStep({ nodes, node, viewer }) {
       html("p", {}, "The Go client and memcached clients connect to ", html("code", {}, own.clients), ".")),
     html("div", {},
       html("p", {}, "To see this page at work, send requests for ten seconds. The command removes its keys afterwards."),
-      command(`${viewer.leasectl} bench`)));
+      command(viewer.bench),
+      legend(viewer.bench)));
 }

@@ -20,6 +20,7 @@ import { story } from "./story.js";
  */
 
 const shownEvents = 12;
+const searchedEvents = 1000; // for the last rejection
 
 /** @type {Record<string, string>} */
 const answers = {
@@ -27,6 +28,7 @@ const answers = {
   changed: "a miss: a part has changed",
   unconfirmed: "a miss: a part is being written, is in doubt, has no proof, or cannot be read",
   lease: "a miss, and the lease to fill the key",
+  durable: "a miss, and no lease: the key is durable",
   wait: "a miss; it waits for another reader's fill",
   quarantined: "no value and no lease: a writer's intent is open",
   unproven: "no value and no lease: the key is followed, and its follower has sent no recent proof",
@@ -72,17 +74,22 @@ let pending; // a slow reply must not replace that of a later request
 
 /** @type {(name: Record<string, string>, announce: string) => Promise<void>} */
 async function inspect(name, announce) {
-  const request = (pending = get("key", { ...name, limit: `${shownEvents}` }));
+  const request = (pending = get("key", { ...name, limit: `${searchedEvents}` }));
   const reply = await request;
   if (request !== pending) return;
   pending = undefined;
   byId("inspected").ariaLive = announce;
-  if (reply instanceof Failure) show(byId("inspected"), muted(`Cannot inspect the key: ${reply.message}.`));
-  else show(byId("inspected"), describe(reply), story(withSeen(reply.events), reply.trace));
+  if (reply instanceof Failure) {
+    if (reply.login) lastStory = undefined; // the user may no longer see it
+    show(byId("inspected"), muted(`Cannot inspect the key: ${reply.message}.`), lastStory && story(lastStory.events, lastStory.trace));
+    return;
+  }
+  lastStory = { events: withSeen(reply.events), trace: reply.trace };
+  show(byId("inspected"), describe(reply), story(lastStory.events, lastStory.trace));
 }
 
-/** @type {KeyEvent[]} */
-let seen = []; // of the inspected key. A busy node forgets them while a person reads
+/** @type {{events: KeyEvents, trace: string} | undefined} */
+let lastStory; // of the inspected key. A busy node forgets the events while a person reads
 
 /**
  * A node derives the time of an event from its age, so that varies a little.
@@ -91,11 +98,27 @@ let seen = []; // of the inspected key. A busy node forgets them while a person 
 const isSame = (a, b) =>
   a.kind === b.kind && a.token === b.token && a.client === b.client && Math.abs(Date.parse(a.time) - Date.parse(b.time)) < 1000;
 
-/** @type {(reply: KeyEvents) => KeyEvents} */
+/**
+ * withSeen adds the events of earlier replies, and keeps the newest few. It also keeps the last rejection, however old.
+ * @type {(reply: KeyEvents) => KeyEvents}
+ */
 function withSeen(reply) {
-  const all = [...seen.filter((old) => !reply.events.some((event) => isSame(old, event))), ...reply.events];
-  seen = all.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).slice(-shownEvents);
-  return { ...reply, events: seen, truncated: reply.truncated || all.length > seen.length };
+  const forgotten = lastStory?.events.events.filter((old) => !reply.events.some((event) => isSame(old, event))) ?? [];
+  const all = [...forgotten, ...reply.events].sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
+  const rejection = all.findLast((event) => event.kind === "rejected");
+  const newest = all.slice(-shownEvents);
+  return {
+    ...reply,
+    events: rejection && !newest.includes(rejection) ? [rejection, ...newest] : newest,
+    truncated: reply.truncated || all.length > newest.length,
+  };
+}
+
+export function forgetInspected() {
+  inspected = pending = lastStory = undefined;
+  input("key").value = "";
+  show(byId("spaces"));
+  show(byId("inspected"));
 }
 
 export function refreshInspected() {
@@ -110,7 +133,7 @@ byId("inspect").addEventListener("submit", async (event) => {
   const asTyped = keyButton({ key64: base64(typed) });
   show(byId("spaces"), key !== typed && !isBase64 && ["The spaces around the key were left out. If they belong to it, inspect ", asTyped]);
   inspected = { [isBase64 ? "key64" : "key"]: key };
-  seen = [];
+  lastStory = undefined;
   await inspect(inspected, "polite");
   byId("inspected").scrollIntoView({ block: "nearest" });
 });

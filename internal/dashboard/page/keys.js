@@ -13,15 +13,24 @@ const hotColumns = [
 const blockedColumns = [
   ...keyColumns,
   { label: "Blocked by", cell: (k) => (k.parked ? `${k.by}, ${plural(k.parked, "reader")}` : k.by) },
-  { label: "For", number: true, cell: (k) => duration(k.for_ms) },
+  { label: "For at least", number: true, cell: (k) => duration(k.for_ms) },
 ];
 
 const prefixColumn = { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, nameOf(prefix)) : "other keys") };
 
 const memoryColumns = [
   prefixColumn,
-  { label: "Memory", number: true, hint: "Keys and values, estimated from a sample", cell: (p) => bytes(p.bytes) },
+  { label: "Memory", number: true, hint: "Keys and values, estimated from a sample. Durable values are counted, without their backups", cell: (p) => bytes(p.bytes) },
   { label: "Share", number: true, cell: (p) => percent(p.share) },
+];
+
+/** @typedef {{prefix: string, values: number, bytes: number}} DurablePrefix */
+
+/** @type {{label: string, number?: boolean, hint?: string, cell: (p: DurablePrefix) => unknown}[]} */
+const durableColumns = [
+  { label: "Prefix", cell: (p) => html("code", {}, p.prefix) },
+  { label: "Values", number: true, hint: "A few may have expired", cell: (p) => p.values.toLocaleString("en") },
+  { label: "Memory", number: true, hint: "Without the backups", cell: (p) => bytes(p.bytes) },
 ];
 
 const loadColumns = [
@@ -34,11 +43,20 @@ const loadColumns = [
 const counters = (pairs) => html("dl", { class: "counts" }, pairs.map((pair) => html("div", {}, term(pair))));
 
 export function showLoads({ loads }) {
-  show(byId("loads"), loads.length > 0 ? table(loadColumns, loads) : muted("No reader has taken a lease."));
+  const limits = muted("These are a few prefixes, as far as the nodes still remember their events.");
+  show(byId("loads"), loads.length > 0 ? [table(loadColumns, loads), limits] : muted("No reader has taken a lease."));
 }
 
 export function showMemory({ prefixes }) {
   show(byId("memory"), prefixes.length > 0 ? table(memoryColumns, prefixes) : muted("No value is in memory."));
+}
+
+/** @type {(overview: {durable?: DurablePrefix[], nodes: {id: string, shards: number, report: object | null}[], placements?: {nodes: string[], waiting?: boolean}[]}) => void} */
+export function showDurable({ durable = [], nodes, placements = [] }) {
+  const silent = nodes.filter((n) => !n.report && n.shards > 0).map((n) => n.id);
+  const unseen = new Set([...silent, ...placements.filter((p) => p.waiting).flatMap((p) => p.nodes)]);
+  const lack = unseen.size > 0 && muted(`The figures lack the values of ${[...unseen].sort().join(", ")}.`);
+  show(byId("durable"), durable.length > 0 && [table(durableColumns, durable), lack]);
 }
 
 export function showValues({ recent }) {
@@ -56,7 +74,7 @@ export function showHotKeys({ hot_keys: keys }) {
   show(byId("hot-keys"), keys.length > 0 ? table(hotColumns, keys) : muted("No key gets at least 1 % of the requests and 10 requests a second."));
 }
 
-export function showPending({ pending, recent, blocked }) {
+export function showPending({ pending, recent, blocked, more_blocked: more }) {
   const counts = [
     ["Leases", count(pending.leases)],
     ["Waiting readers", count(pending.parked)],
@@ -65,5 +83,6 @@ export function showPending({ pending, recent, blocked }) {
     ["Keys in doubt", count(pending.doubted_keys)],
     ["Shards in doubt", count(pending.doubted_shards)],
   ];
-  show(byId("pending"), counters(counts), blocked.length > 0 && table(blockedColumns, blocked));
+  const cut = more && muted(`The list leaves out ${plural(more, "blocked key")}. leasectl leases, intents and doubts list all.`);
+  show(byId("pending"), counters(counts), blocked.length > 0 && table(blockedColumns, blocked), cut);
 }

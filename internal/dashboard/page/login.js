@@ -3,6 +3,7 @@
 
 import { dropLogin, hasLogin, keepLogin } from "./api.js";
 import { byId, html, input, show } from "./dom.js";
+import { forgetInspected } from "./inspect.js";
 
 /** @import {Failure} from "./api.js" */
 
@@ -16,11 +17,9 @@ let isUntried = false; // the login has just been typed
  */
 export function askForLogin(failure) {
   const isTemporary = failure.status === 503; // the node does not know its users yet
-  if (!failure.login || (isTemporary && hasLogin())) {
-    showForm(false);
-    return false;
-  }
   show(byId("refusal"), reasonOf(failure));
+  if (!failure.login || (isTemporary && hasLogin())) return false; // a form that is shown stays until a login is accepted
+  forgetInspected();
   const file = failure.login.token_file;
   show(byId("own-token"), file ? ["On this machine, the user and the secret in ", html("code", {}, file), " also work."] : []);
   dropLogin();
@@ -30,7 +29,7 @@ export function askForLogin(failure) {
 
 /** @type {(failure: Failure) => string} */
 function reasonOf({ status, message }) {
-  if (status !== 401) return `${message[0].toUpperCase()}${message.slice(1)}.`;
+  if (status !== 401) return `${status ? message[0].toUpperCase() : message[0]}${message.slice(1)}.`; // or else it begins with the host
   if (!hasLogin()) return "";
   if (isUntried) return "The user or the secret is wrong.";
   return "Your login is no longer valid: its secret was retired, or its user removed. Log in again.";

@@ -7,7 +7,7 @@ import { byId, input, show } from "./dom.js";
 import { showFindings } from "./findings.js";
 import { clock } from "./format.js";
 import { refreshInspected } from "./inspect.js";
-import { showHotKeys, showLoads, showMemory, showPending, showValues } from "./keys.js";
+import { showDurable, showHotKeys, showLoads, showMemory, showPending, showValues } from "./keys.js";
 import { showKinds } from "./kinds.js";
 import { askForLogin, showUser } from "./login.js";
 import { showNodes, showShards } from "./nodes.js";
@@ -19,7 +19,7 @@ const interval = 2000;
 
 /** @type {((overview: any) => void)[]} */
 const parts = [
-  showFindings, showTraffic, showNodes, showShards, showPending, showKinds, showHotKeys, showLoads, showMemory, showValues,
+  showFindings, showTraffic, showNodes, showShards, showPending, showKinds, showHotKeys, showLoads, showMemory, showDurable, showValues,
 ];
 
 /** @type {PageState} */

@@ -1,7 +1,7 @@
 import { byId, html, show, state, svg, table, term } from "./dom.js";
 import { bytes, count, duration, hitRate, micros, percent } from "./format.js";
 
-const tones = { ok: "ok", unknown: "neutral", drained: "neutral", slow: "warning" };
+const tones = { ok: "ok", unknown: "neutral", drained: "neutral", starting: "warning", slow: "warning" };
 const toneOf = (node) => tones[node.state] ?? "critical";
 
 /** @type {(activity?: {hits?: number, misses?: number}) => number} */
@@ -39,17 +39,22 @@ const followerColumns = [
   reported("Lag", (r) => (unproven(r) ? "–" : micros(1000 * worst(r, "lag_ms"))), "How far the follower is behind the database"),
 ];
 
-/** @typedef {{status: {durable?: {used_bytes: number, room_bytes: number, without_backup: number}}}} DurableReport */
+/** @typedef {{status: {durable?: {used_bytes: number, room_bytes: number, waiting_shards?: number}}}} DurableReport */
 
 /** @type {(report: DurableReport) => string | undefined} */
 const durableRoom = ({ status: { durable: d } }) => d && `${percent(d.used_bytes / d.room_bytes)} of ${bytes(d.room_bytes)}`;
 
-/** @type {(report: DurableReport) => unknown} */
-const backups = ({ status: { durable: d } }) => d && (d.without_backup ? state("warning", `${d.without_backup} missing`) : "all");
+/** @type {(node: {report: DurableReport | null, only_copies?: number}) => unknown} */
+function backups({ report, only_copies: onlyCopies }) {
+  if (!report) return onlyCopies && state("critical", `${onlyCopies} only here`);
+  const waiting = report.status.durable?.waiting_shards;
+  const lacks = [onlyCopies && `${onlyCopies} missing`, waiting && `${waiting} waiting`].filter(Boolean);
+  return lacks.length > 0 ? state(waiting ? "critical" : "warning", lacks.join(", ")) : "all";
+}
 
 const durableColumns = [
   reported("Durable", durableRoom, "The room for durable values that is used, with the backups of other nodes"),
-  reported("Backups", backups, "Whether the shards of this node have their backups"),
+  { label: "Backups", number: true, cell: backups, hint: "Whether another running node has a copy of each shard that is on this node's disk" },
 ];
 
 export function showNodes({ nodes, findings, recent }) {
@@ -71,7 +76,7 @@ export function showShards({ nodes, shards, unowned }) {
 
 // shardsOf returns [number, state, tone] for each state of a node's shards.
 function shardsOf(node) {
-  if (!node.report || toneOf(node) === "critical") return [[node.shards, "assigned", toneOf(node)]];
+  if (!node.report || toneOf(node) === "critical" || node.state === "starting") return [[node.shards, "assigned", toneOf(node)]];
   const { open, doubt, closed } = node.report.status.shards;
   return [[open, "open", "accent"], [doubt, "in doubt", "warning"], [closed, "closed", "neutral"]];
 }

@@ -79,6 +79,6 @@ export const story = ({ events, truncated, missing = [] }, trace) =>
     events.length > 0
       ? table(columns, events, (e) => ({ class: troubles.includes(e.kind) ? "warning" : "" }))
       : muted("The nodes remember no event of this key. Hits, touches and evictions are no events."),
-    truncated && muted("Earlier events may be missing."),
+    truncated && muted("Earlier events may be missing. Only the last rejection stays in the list, however many events follow it."),
     missing.length > 0 && muted(`The events of ${missing.map((m) => m.node).join(", ")} are missing.`),
     command(trace));

@@ -6,7 +6,7 @@
  * @typedef {{severity: string, problem: string, detail: string, cure: string, command: string}} Finding
  * @typedef {{memory: {items: number}, commands: Record<string, number>}} Status
  * @typedef {{id: string, admin: string, peers: string, clients: string, report: {status: Status} | null}} Member
- * @typedef {{user?: string, tls: boolean, leasectl: string, notes?: string[]}} Viewer
+ * @typedef {{user?: string, tls: boolean, leasectl: string, bench: string, notes?: string[]}} Viewer
  * @typedef {{cluster: string, node: string, nodes: Member[], findings: Finding[], viewer?: Viewer}} Overview
  *
  * @typedef {{overview?: Overview, received: number, failure?: string}} PageState received is by the browser's clock

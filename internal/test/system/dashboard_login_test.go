@@ -48,6 +48,7 @@ func TestDashboardLogin(t *testing.T) {
 	logIn("ann", ann+" ")
 	b.Shows("#user", "Logged in as ann")
 	b.Shows("#first-step .command", "leasectl --server "+p.Admin+" --tls-ca CA-FILE --token-file TOKEN-FILE bench")
+	b.Shows("#first-step", "TOKEN-FILE is a file with one line, USER:SECRET")
 
 	t.Log("the login outlives a reload, and a key that stays open does not fill the audit log")
 	b.Open(p.URL("/"))
@@ -72,9 +73,43 @@ func TestDashboardLogin(t *testing.T) {
 
 	t.Log("the node's own token works, and the commands name its file")
 	b.Eval("$('#log-out').click()")
-	token, err := os.ReadFile(p.TokenFile())
-	require.NoError(t, err)
-	user, secret, _ := strings.Cut(strings.TrimSpace(string(token)), ":")
-	logIn(user, secret)
+	logInWithOwnToken(t, b, p)
 	b.Shows("#first-step .command", "--token-file "+p.TokenFile())
+}
+
+func TestDashboardShowsNothingWithoutAnAcceptedLogin(t *testing.T) {
+	process.NeedsTime(t)
+	b := startBrowser(t)
+	if b == nil {
+		return
+	}
+	p := process.Start(t, process.Options{})
+	ann := addUser(t, p, "ann", "--allow", "administer")
+	asOwner := "--token-file=" + p.TokenFile()
+	addUser(t, p, "shop", "--allow", "read=shop:", asOwner)
+	logIn := func(user, secret string) {
+		b.Type("#name", user)
+		b.Type("#secret", secret+browser.Enter)
+	}
+	b.Open(p.URL("/"))
+
+	t.Log("typos are failed logins, and no denied invalidations")
+	for range 6 {
+		logIn("ann", "typo")
+		b.Shows("#refusal", "The user or the secret is wrong.")
+	}
+	logIn("ann", ann)
+	b.Shows("#user", "Logged in as ann")
+	require.NotContains(t, b.Eval("$('#findings').textContent"), "invalidation")
+	b.Type("#key", "shop:1"+browser.Enter)
+	b.Shows("#inspected", "shop:1")
+
+	t.Log("a login that no node has checked uncovers nothing")
+	leasectl(t, p, "user", "remove", "ann", asOwner)
+	b.Shows("#refusal", "its user removed")
+	require.NoError(t, p.Kill())
+	logIn("anybody", "anything")
+	b.Shows("#refusal", "does not reply")
+	require.Equal(t, false, b.Eval("$('main').checkVisibility() || $('#user').checkVisibility() || $('#outdated').checkVisibility()"))
+	require.Equal(t, "", b.Eval("$('#inspected').textContent"))
 }

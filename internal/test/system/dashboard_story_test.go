@@ -47,6 +47,15 @@ func TestDashboardTellsAStory(t *testing.T) {
 	require.Regexp(t, `^\d\d:\d\d:\d\d\.\d{3}rejected127\.0\.0\.1:\d+`, b.Eval("$('#story .warning').textContent"))
 	b.Shows("#story .command", "leasectl --server "+p.Admin+" trace price:7")
 
+	t.Log("later events do not push the rejection out")
+	for range 20 {
+		sendTo(t, p, "ld price:7")
+	}
+	sendTo(t, p, fmt.Sprintf("ls price:7 3 T60 L%d\r\nnew", tokenOf(t, sendTo(t, p, "lg price:7 v"))))
+	b.Type("#key", "price:7"+browser.Enter)
+	b.Await("document.querySelectorAll('#story tbody tr').length == 13")
+	b.Shows("#story tbody tr", "rejected")
+
 	t.Log("the story stays when the node forgets it")
 	var flood strings.Builder
 	for i := range 50_000 {
@@ -97,6 +106,13 @@ func TestDashboardTellsAStory(t *testing.T) {
 	b.Open(p.URL("/healthz"))
 	b.Eval("history.back()")
 	b.Shows("#nodes", p.Listen)
+
+	t.Log("the story outlives the node")
+	b.Type("#key", "short"+browser.Enter)
+	b.Shows("#story", "granted")
+	require.NoError(t, p.Kill())
+	b.Shows("#inspected", "does not reply")
+	b.Shows("#story", "granted")
 }
 
 func TestDashboardAfterLosses(t *testing.T) {

@@ -9,6 +9,7 @@ const (
 	AnswerUnproven    = "unproven"    // the key is followed and has no proof: load from the database, do not fill
 	AnswerDoubt       = "doubt"       // load from the database, and fill only after fencing it
 	AnswerClosed      = "closed"      // the shard is closed for the bounded intents of a former owner
+	AnswerDurable     = "durable"     // a miss without a lease, because the key is durable
 
 	// Only an [Inspect] has these. The node would return a hit, but the Go client would load from the database.
 	AnswerChanged     = "changed"     // a part has changed

@@ -27,6 +27,7 @@ var checks = []struct {
 	{"certificate", certificates},
 	{"partition", partitions},
 	{"node", eachMember(lostNode)},
+	{"starting", eachMember(starting)},
 	{"durable-disk", eachReport(durableDisk)},
 	{"durable-wait", durableWait},
 	{"durable-loss", durableLoss},
@@ -39,12 +40,12 @@ var checks = []struct {
 	{"no-copies", noCopies},
 	{"forgotten", eachReport(forgotten)},
 	{"clock", eachReport(clock)},
-	{"files", eachReport(files)},
-	{"connections", eachReport(connections)},
+	{"files", mayAdviseRestart(eachReport(files))},
+	{"connections", mayAdviseRestart(eachReport(connections))},
 	{"overload", eachReport(overload)},
-	{"memory", eachReport(memory)},
+	{"memory", mayAdviseRestart(eachReport(memory))},
 	{"disk-tier", eachReport(diskTier)},
-	{"evictions", evictions},
+	{"evictions", mayAdviseRestart(evictions)},
 	{"database", reportedHarms},
 	{"mapping", unmapped},
 	{"follower", follower},
@@ -55,13 +56,13 @@ var checks = []struct {
 	{"fence", doubts},
 	{"stampede", afterLoss(stampede)},
 	{"hot-key", hotKey},
-	{"uncached", afterLoss(uncached)},
+	{"uncached", mayAdviseRestart(afterLoss(uncached))},
 	{"uncached-queries", uncachedQueries},
 	{"seldom-hits", seldomHits},
 	{"connector-cost", costlyConnectors},
 	{"hit-rate", unlessSeldomKinds(hitRate)},
-	{"item-size", itemSizes},
-	{"too-large", tooLarge},
+	{"item-size", mayAdviseRestart(itemSizes)},
+	{"too-large", mayAdviseRestart(tooLarge)},
 	{"flush", flush},
 	{"merged-prefixes", mergedPrefixes},
 	{"logins", logins},
@@ -69,10 +70,10 @@ var checks = []struct {
 	{"tls", handshakes},
 	{"protocol", binaryClients},
 	{"unavailable", unavailable},
-	{"zones", zones},
+	{"zones", mayAdviseRestart(zones)},
 	{"drained-voter", eachMember(drainedVoter)},
 	{"drained", eachMember(drained)},
-	{"versions", versions},
+	{"versions", mayAdviseRestart(versions)},
 }
 
 // Examine completes an overview that has its members and hot keys: it adds the sums, the states and the findings.
@@ -83,11 +84,13 @@ func Examine(o *api.Overview) {
 		m.RoundTripUS = shortestRoundTrip(o, func(_, to string) bool { return to == m.ID })
 		m.State = stateOf(o, m)
 	}
+	countOnlyCopies(o)
 	o.Findings = []api.Finding{}
 	for _, c := range checks {
 		add(o, c.name, c.run(o))
 	}
 	nameFollowedDatabase(o)
+	sumDurable(o) // after the checks, which explain evictions by the other values alone
 }
 
 func add(o *api.Overview, check string, more findings) {

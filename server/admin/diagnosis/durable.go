@@ -87,56 +87,6 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 	}}
 }
 
-// waitingShards returns how many shards wait for which nodes.
-func waitingShards(o *api.Overview) (shards int64, nodes []string) {
-	for _, m := range reporting(o) {
-		if d := m.Report.Status.Durable; d != nil {
-			shards, nodes = shards+d.WaitingShards, append(nodes, d.WaitsFor...)
-		}
-	}
-	slices.Sort(nodes)
-	return shards, slices.Compact(nodes)
-}
-
-func durableWait(o *api.Overview) findings {
-	shards, nodes := waitingShards(o)
-	if shards == 0 {
-		return nil
-	}
-	cure := "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up."
-	if slices.ContainsFunc(reporting(o), hasDamagedJournal) {
-		cure = "Start those of them that are down on their data directories. The others run, but have a damaged journal: see their findings."
-	}
-	return findings{{
-		Severity: api.Critical,
-		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(nodes, ", ")),
-		Detail: "Their values are only on the disks of these nodes, so their requests fail. " +
-			"The other keys of these shards are served.",
-		Cure:    cure,
-		Command: "leasectl durable",
-	}}
-}
-
-// missingBackups is silent for a single node, which can have none.
-func missingBackups(o *api.Overview) findings {
-	var shards int64
-	for _, m := range reporting(o) {
-		if d := m.Report.Status.Durable; d != nil {
-			shards += d.WithoutBackup
-		}
-	}
-	if shards == 0 || len(o.Nodes) < 2 {
-		return nil
-	}
-	return findings{{
-		Problem: fmt.Sprintf("%d shards have no backup", shards),
-		Detail: "Their durable values are only on the disk of their owner. " +
-			"After a takeover, that lasts only until the backups are rebuilt.",
-		Cure:    "Stop no node now. If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
-		Command: "leasectl durable",
-	}}
-}
-
 // lossShownFor is how long a loss stays a finding.
 const lossShownFor = time.Hour
 

@@ -20,13 +20,6 @@ func TestALossIsAFindingForAnHour(t *testing.T) {
 	require.Empty(t, Notes(&api.Overview{Nodes: []api.Member{node, node}}))
 }
 
-func TestDurableFindings(t *testing.T) {
-	state := &api.DurableNode{UsedBytes: 59, RoomBytes: 100, WithoutBackup: 7}
-	node := api.Member{Report: &api.Report{Status: api.Status{Durable: state}}}
-	require.Empty(t, missingBackups(&api.Overview{Nodes: []api.Member{node}}))
-	require.Equal(t, "7 shards have no backup", missingBackups(&api.Overview{Nodes: []api.Member{node, {}}})[0].Problem)
-}
-
 func TestTheRoomMustSufficeWithoutAnotherNode(t *testing.T) {
 	member := func(id string, d *api.DurableNode) api.Member {
 		return api.Member{Node: api.Node{ID: id}, Report: &api.Report{Status: api.Status{Durable: d}}}
@@ -46,15 +39,14 @@ func TestTheRoomMustSufficeWithoutAnotherNode(t *testing.T) {
 	}
 }
 
-func TestADiskAndAWaitAreCritical(t *testing.T) {
+func TestADiskErrorIsCritical(t *testing.T) {
 	state := &api.DurableNode{}
 	node := api.Member{Node: api.Node{ID: "n1"}, Report: &api.Report{Status: api.Status{Durable: state}}}
 	o := &api.Overview{Nodes: []api.Member{node, node}}
-	require.Empty(t, append(durableDisk(o, &node), durableWait(o)...))
+	require.Empty(t, durableDisk(o, &node))
 
-	state.DiskError, state.WaitingShards, state.WaitsFor = "no space left on device", 3, []string{"n3", "n2"}
-	disk, wait := durableDisk(o, &node)[0], durableWait(o)[0]
-	require.Equal(t, []string{api.Critical, api.Critical}, []string{disk.Severity, wait.Severity})
+	state.DiskError = "no space left on device"
+	disk := durableDisk(o, &node)[0]
+	require.Equal(t, api.Critical, disk.Severity)
 	require.Contains(t, disk.Detail, "The cause: no space left on device.")
-	require.Equal(t, "the durable keys of 6 shards wait for n2, n3", wait.Problem)
 }

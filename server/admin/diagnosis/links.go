@@ -98,7 +98,8 @@ func slowNode(o *api.Overview, m *api.Member) findings {
 		f.Detail = fmt.Sprintf("One in 20 round trips with it takes %s or more, as when packets are lost.", micros(resentUS))
 		f.Cure = "Look for dropped packets on its machine (`ip -s link`), and on the network path to it."
 	}
-	if m.Shards > 0 && slices.ContainsFunc(o.Nodes, func(other api.Member) bool { return other.State == api.StateOK }) {
+	isOK := func(other api.Member) bool { return other.State == api.StateOK }
+	if m.Shards > 0 && mayDrain(o, m) && slices.ContainsFunc(o.Nodes, isOK) {
 		f.Detail += fmt.Sprintf(" Requests for its %d shards are slow through every node.", m.Shards)
 		f.Cure += " Meanwhile, move its shards to the others."
 		f.Command = "leasectl drain " + quote(m.ID)
@@ -127,9 +128,9 @@ func slowNetwork(o *api.Overview) findings {
 
 // partitions finds nodes that run, but do not reach each other.
 func partitions(o *api.Overview) findings {
-	runs := func(m *api.Member) bool { return m.Report != nil || seenByOthers(o, m) }
+	isUp := func(m *api.Member) bool { return m.Report != nil || seenByOthers(o, m) }
 	return eachPair(o, func(a, b *api.Member) findings {
-		if !link(a, b).Broken && !link(b, a).Broken || !runs(a) || !runs(b) {
+		if !link(a, b).Broken && !link(b, a).Broken || !isUp(a) || !isUp(b) {
 			return nil
 		}
 		f := api.Finding{
@@ -144,7 +145,7 @@ func partitions(o *api.Overview) findings {
 			spare = a
 		}
 		f.Cure += " Meanwhile, send no clients to " + spare.ID + "."
-		if spare.Shards > 0 && !spare.Draining {
+		if spare.Shards > 0 && !spare.Draining && mayDrain(o, spare) {
 			f.Cure += " Move its shards to the others."
 			f.Command = "leasectl drain " + quote(spare.ID)
 		}
@@ -157,7 +158,8 @@ func seenByOthers(o *api.Overview, m *api.Member) bool {
 	var broken, whole bool
 	for _, from := range reporting(o) {
 		l := link(from, m)
-		broken, whole = broken || l.Broken, whole || l.RoundTripUS > 0 && l.Lost == 0
+		broken = broken || l.Broken
+		whole = whole || l.RoundTripUS > 0 && l.Lost == 0 && !isYoung(from) // a young node has not seen m's downtime
 	}
 	return broken && whole
 }
@@ -174,9 +176,13 @@ func link(from, to *api.Member) api.Link {
 	return api.Link{}
 }
 
+// eachPair runs a check of the network for each two members. It leaves out young ones, whose links still show their downtime.
 func eachPair(o *api.Overview, run func(a, b *api.Member) findings) (all findings) {
 	for j := range o.Nodes {
 		for i := range j {
+			if isYoung(&o.Nodes[i]) || isYoung(&o.Nodes[j]) {
+				continue
+			}
 			for _, f := range run(&o.Nodes[i], &o.Nodes[j]) {
 				f.Nodes = []string{o.Nodes[i].ID, o.Nodes[j].ID}
 				all = append(all, f)

@@ -59,16 +59,20 @@ func dataDisk(_ *api.Overview, m *api.Member) findings {
 	}}
 }
 
-func vanishedDirectory(_ *api.Overview, m *api.Member) findings {
+func vanishedDirectory(o *api.Overview, m *api.Member) findings {
 	if !m.Report.Status.DataDirVanished {
 		return nil
+	}
+	command := "leasectl nodes"
+	if mayDrain(o, m) {
+		command = "leasectl drain " + quote(m.ID)
 	}
 	return findings{{
 		Severity: api.Critical,
 		Problem:  "The data directory of " + m.ID + " has vanished",
 		Detail:   "The node serves on, but after a restart it would have lost its identity, its votes and its notes of open writes.",
 		Cure:     "Find what has removed the files. Then replace the node while it runs: let a new one join, drain this one, and forget it.",
-		Command:  "leasectl drain " + quote(m.ID),
+		Command:  command,
 	}}
 }
 

@@ -13,8 +13,9 @@ type Outside struct {
 	NoReply error         // why there is no overview
 	Clock   time.Duration // how far the requested node's clock is ahead of leasectl's
 
-	Server string // the flag --server, if leasectl was given one; see [Flag]
-	Login  string // likewise its flags for TLS and the token
+	Program string // how a shell calls leasectl; empty: by its name
+	Server  string // the flag --server, if leasectl was given one; see [Flag]
+	Login   string // likewise its flags for TLS and the token
 
 	Database     string // its name, if its fence was checked
 	DatabaseFlag string // the flags of leasectl that select it; a DSN is a placeholder, as it may have a password
@@ -81,7 +82,9 @@ func (out *Outside) Notes(o *api.Overview) []string {
 }
 
 // Leasectl returns the beginning of a command for the examined cluster.
-func (out *Outside) Leasectl() string { return "leasectl" + out.Server + out.Login }
+func (out *Outside) Leasectl() string { return out.program() + out.Server + out.Login }
+
+func (out *Outside) program() string { return quote(cmp.Or(out.Program, "leasectl")) }
 
 // Trace returns the command that shows the events of a key.
 func (out *Outside) Trace(key api.Name) string { return out.complete(onKey("trace", key)) }
@@ -103,10 +106,14 @@ func Flag(name, value string) string { return " --" + name + " " + quote(value) 
 func (out *Outside) complete(command string) string {
 	rest, ok := strings.CutPrefix(command, "leasectl ")
 	switch {
-	case !ok, strings.HasPrefix(rest, "ca "), strings.HasPrefix(rest, "recover "): // these need no server
+	case !ok:
+		return command
+	case strings.HasPrefix(rest, "ca "), strings.HasPrefix(rest, "recover "): // these need no server
+		return out.program() + " " + rest
+	case rest == "forget": // only the name of the command
 		return command
 	case strings.HasPrefix(rest, "--server "):
-		return "leasectl" + out.Login + " " + rest
+		return out.program() + out.Login + " " + rest
 	case command == fenceAll:
 		rest = strings.TrimSuffix(rest, anyDatabase) + cmp.Or(out.DatabaseFlag, anyDatabase)
 	}

@@ -36,7 +36,10 @@ func quorum(o *api.Overview) findings {
 	if isViewOutdated(o) && len(led)+len(unled) > 0 {
 		leaderless = len(led) == 0
 	}
+	isStarting := slices.ContainsFunc(o.Nodes, func(m api.Member) bool { return m.ID == o.Node && m.State == api.StateStarting })
 	switch {
+	case leaderless && len(led) > 0 && isStarting: // the leader has not called it yet
+		return nil
 	case leaderless && len(led) > 0:
 		return findings{{
 			Severity: api.Critical, Nodes: []string{o.Node},

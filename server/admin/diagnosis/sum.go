@@ -35,6 +35,7 @@ func sum(o *api.Overview) {
 		o.Pending.DoubtedKeys += r.Status.Doubts.Keys
 		o.Pending.DoubtedShards += r.Status.Doubts.Shards
 		o.Blocked = append(o.Blocked, r.Blocked...)
+		o.MoreBlocked += r.MoreBlocked
 		o.Prefixes = append(o.Prefixes, r.Prefixes...)
 		o.Loads = append(o.Loads, r.Loads...)
 	}
@@ -44,7 +45,30 @@ func sum(o *api.Overview) {
 	o.Kinds = slices.DeleteFunc(o.Kinds, func(k api.Kind) bool { return k.Payback != nil })
 	completeAdvice(o)
 	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
-	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)
+	o.Loads = WorstLoads(o.Loads, maxLoads)
+	worst := WorstBlocked(o.Blocked)
+	o.MoreBlocked += int64(len(o.Blocked) - len(worst))
+	o.Blocked = worst
+}
+
+// sumDurable adds up the durable values of each prefix, and adds them to the memory by prefix.
+func sumDurable(o *api.Overview) {
+	for _, m := range reporting(o) {
+		if m.Report.Status.Durable == nil {
+			continue
+		}
+		for _, p := range m.Report.Status.Durable.Prefixes {
+			i := slices.IndexFunc(o.Durable, func(sum api.DurablePrefix) bool { return sum.Prefix == p.Prefix })
+			if i < 0 {
+				o.Durable = append(o.Durable, p)
+			} else {
+				o.Durable[i].Values += p.Values
+				o.Durable[i].Bytes += p.Bytes
+			}
+			o.Prefixes = append(o.Prefixes, api.PrefixMemory{Prefix: api.NameOf([]byte(p.Prefix)), Bytes: p.Bytes})
+		}
+	}
+	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
 }
 
 // steps returns the activity of a node, the newest first. The first two overlap.

@@ -46,6 +46,9 @@ func addOverview(s *render.Screen, v *api.Overview, flags *diagnosis.Outside) {
 	}
 	s.Table(hot)
 	s.Table(blocked)
+	if v.MoreBlocked > 0 {
+		s.Line(render.Plain, fmt.Sprintf("Blocked keys that are not shown: %d.", v.MoreBlocked))
+	}
 	s.Table(kindsTable(v.Kinds))
 	s.Table(storesTable(v.Stores))
 	for _, c := range v.Connectors {

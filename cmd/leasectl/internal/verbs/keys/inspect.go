@@ -57,6 +57,7 @@ var readerAnswers = map[string]string{
 	api.AnswerChanged:     "miss: a part has changed; the reader would load the value again",
 	api.AnswerUnconfirmed: "miss: a part is being written, is in doubt, has no proof, or cannot be read; the reader would load from the database",
 	api.AnswerLease:       "miss: the reader would get the lease to fill the key",
+	api.AnswerDurable:     "miss: the key is durable, so no reader gets a lease for it",
 	api.AnswerWait:        "miss: another reader is loading the value; the reader would wait",
 	api.AnswerUnproven:    "unproven: no follower has given a recent proof; the reader would load from the database and not fill",
 	api.AnswerQuarantined: "quarantined: a writer's intent is open; the reader would load from the database and not fill",
