@@ -7,30 +7,30 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/internal/eventlog"
 	"github.com/leasecache/leasecache/server/internal/forward"
-	"github.com/leasecache/leasecache/server/internal/journal"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
 // Event is something that has happened to a key, a tag or all keys.
 type Event struct {
-	journal.Event
+	eventlog.Event
 	Origin
 	Time time.Time
 }
 
 // Events returns the newest events of this node since a cursor, the oldest first; see owner.Owner.Events.
 func (s *Server) Events(cursor uint64, of owner.EventFilter, limit int) (events []Event, next uint64, lost bool) {
-	var found []journal.Event
+	var found []eventlog.Event
 	floor := int64(0) // once there are too many, older ones are of no use
 	keepNewest := func() {
-		slices.SortStableFunc(found, func(a, b journal.Event) int { return cmp.Compare(a.At, b.At) })
+		slices.SortStableFunc(found, func(a, b eventlog.Event) int { return cmp.Compare(a.At, b.At) })
 		if len(found) > limit {
 			found = slices.Delete(found, 0, len(found)-limit)
 			floor = found[0].At
 		}
 	}
-	next, lost = s.owner.Events(cursor, of, func(e journal.Event) {
+	next, lost = s.owner.Events(cursor, of, func(e eventlog.Event) {
 		if e.At < floor {
 			return
 		}
@@ -62,7 +62,7 @@ type RecentEvent struct {
 // order. f must not keep the key.
 func (s *Server) RecentEvents(within time.Duration, f func(RecentEvent)) {
 	now := s.clock.Now()
-	s.owner.Events(0, owner.EventFilter{}, func(e journal.Event) {
+	s.owner.Events(0, owner.EventFilter{}, func(e eventlog.Event) {
 		if age := time.Duration(now - e.At); age <= within {
 			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: OriginOf(e.By)})
 		}

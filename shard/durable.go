@@ -42,10 +42,10 @@ type Receiver struct {
 
 // Role is what the agreed state asks of one node for the durable values of a shard.
 type Role struct {
-	Shard  ID
-	Index  uint64 // of the state
-	Values uint64 // their id on this node; 0 if it needs none
-	Parked bool   // no node serves them, because they are on nodes that are down
+	Shard   ID
+	Index   uint64 // of the state
+	Values  uint64 // their id on this node; 0 if it needs none
+	Offline bool   // no node serves them, because they are on nodes that are down
 
 	Owns         bool // only an owner has the following fields
 	Epoch        Epoch

@@ -12,40 +12,40 @@ import (
 // silence is the state of that watch. The connection's lock guards it.
 type silence struct {
 	watching bool
-	life     uint64 // conn.life at the last look
-	looks    int    // in a row that found the same
+	life     uint64 // conn.life at the last probe
+	probes   int    // in a row that found the same
 }
 
-// silentLooks is the number of looks in a Patience. Counting them keeps a pause of this process from looking like one of
+// silentProbes is the number of probes in a Patience. Counting them keeps a pause of this process from looking like one of
 // the other node.
-const silentLooks = 8
+const silentProbes = 8
 
 // life grows whenever the other node sends something, or takes much.
 func (c *conn) life() uint64 { return c.in.reads.Load() + c.chunks.Load() }
 
 func (c *conn) silentLocked() bool {
-	return c.mu.silence.looks >= silentLooks && c.mu.silence.life == c.life()
+	return c.mu.silence.probes >= silentProbes && c.mu.silence.life == c.life()
 }
 
 // watchSilenceLocked begins to watch, unless it does already.
 func (c *conn) watchSilenceLocked(patience time.Duration) {
 	if !c.mu.silence.watching {
 		c.mu.silence = silence{watching: true, life: c.life()}
-		c.lookAfter(patience / silentLooks)
+		c.probeAfter(patience / silentProbes)
 	}
 }
 
-func (c *conn) lookAfter(pause time.Duration) {
+func (c *conn) probeAfter(pause time.Duration) {
 	time.AfterFunc(pause, func() {
 		c.mu.Lock()
 		s := &c.mu.silence
-		if s.looks++; s.life != c.life() {
-			s.life, s.looks = c.life(), 0
+		if s.probes++; s.life != c.life() {
+			s.life, s.probes = c.life(), 0
 		}
 		silent := c.silentLocked()
 		s.watching = !silent && slices.ContainsFunc(c.mu.slots.all, func(s slot) bool { return s.impatient })
 		if s.watching {
-			c.lookAfter(pause)
+			c.probeAfter(pause)
 		}
 		c.mu.Unlock()
 		if silent {

@@ -105,7 +105,7 @@ func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes, force boo
 	if p, own, found := overlap(added, ownPrefixes); found {
 		return refuse("%q overlaps %q, which Leasecache uses itself: name a longer prefix", p, own)
 	}
-	if err := s.refuseIfWaiting(); err != nil { // a parked shard could neither adopt its values nor take new ones
+	if err := s.refuseIfWaiting(); err != nil { // an offline shard could neither adopt its values nor take new ones
 		return err
 	}
 	parts, err := s.askAllDurable(ctx, url.Values{"add": added})

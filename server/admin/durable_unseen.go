@@ -13,10 +13,10 @@ import (
 	"github.com/leasecache/leasecache/shard/control"
 )
 
-// Some durable values may be out of sight: their shard is parked or moving, or its owner has not taken over yet. A command must
+// Some durable values may be out of sight: their shard is offline or moving, or its owner has not taken over yet. A command must
 // not take such a shard for an empty one.
 
-// awaitedNodes returns the nodes on whose disks the values of parked shards are, in order. It returns none if no key with this
+// awaitedNodes returns the nodes on whose disks the values of offline shards are, in order. It returns none if no key with this
 // prefix is durable.
 func (s *Server) awaitedNodes(prefix string) (nodes []string) {
 	if _, _, isDurable := overlap([]string{prefix}, s.srv.Durable()); !isDurable || s.cluster == nil {
@@ -35,7 +35,7 @@ func waitingText(nodes []string) string {
 		"follow the advice of `leasectl doctor`, and repeat the command", strings.Join(nodes, ", "))
 }
 
-// refuseIfWaiting returns a refusal while a shard is parked.
+// refuseIfWaiting returns a refusal while a shard is offline.
 func (s *Server) refuseIfWaiting() error {
 	if nodes := s.awaitedNodes(""); len(nodes) > 0 {
 		return refuse("nothing was done, because %s", waitingText(nodes))

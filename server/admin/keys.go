@@ -33,7 +33,7 @@ func (s *Server) keys(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 	}
-	if len(awaited) == 0 { // a shard may have been parked meanwhile
+	if len(awaited) == 0 { // a shard may have gone offline meanwhile
 		awaited = s.awaitedNodes(string(prefix))
 	}
 	shards := s.srv.ShardCount()

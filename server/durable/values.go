@@ -22,7 +22,7 @@ var (
 	ErrDisk     = errors.New(protocol.TextDurableDisk)
 )
 
-// ErrAway is the error for the keys of a shard that is Parked.
+// ErrAway is the error for the keys of a shard that is offline.
 var ErrAway = errors.New(protocol.TextDurableAway)
 
 // Shard has the durable values of one shard, as its owner or as a receiver. The caller of its exported methods holds its lock, and
@@ -41,9 +41,9 @@ type Shard struct {
 	id       uint64  // of the values; taking another id drops them
 	loaded   bool    // id is from a file, and no role has confirmed it yet
 
-	owns   bool
-	epoch  shard.Epoch // the last one in which this node was the owner
-	parked bool
+	owns    bool
+	epoch   shard.Epoch // the last one in which this node was the owner
+	offline bool
 	sending
 	logging
 
@@ -59,8 +59,8 @@ func (s *Shard) Covers(key []byte) bool { return s.declared.Prefixes.Cover(key) 
 // Owned reports whether commands may use the values.
 func (s *Shard) Owned() bool { return s.owns }
 
-// Parked reports whether the values are only on nodes that are down.
-func (s *Shard) Parked() bool { return s.parked }
+// Offline reports whether the values are only on nodes that are down.
+func (s *Shard) Offline() bool { return s.offline }
 
 // AdmitRead precedes each command on a key. It returns ErrDisk if the reply would wait in vain for an earlier change.
 func (s *Shard) AdmitRead(key []byte) error {

@@ -69,7 +69,7 @@ func (w *Owner) lockKey(now int64, hash uint64, key []byte) (*localShard, error)
 		return s, err
 	case s.durable.Owned():
 		err = s.durable.AdmitRead(key)
-	case s.durable.Parked():
+	case s.durable.Offline():
 		err = durable.ErrAway
 	default:
 		err = errMoving

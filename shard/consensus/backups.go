@@ -152,13 +152,13 @@ func (a *agent) awaitsBackup(m *move, now control.Mono) bool {
 		return false
 	}
 	var backup, next shard.Session
-	isParked := false
+	isOffline := false
 	a.n.fsm.view(func(st *control.State) {
 		s := &st.Shards[m.of.shard]
-		backup, next, isParked = s.Backup.On, s.Next.On, st.IsParked(m.of.shard)
+		backup, next, isOffline = s.Backup.On, s.Next.On, st.IsOffline(m.of.shard)
 	})
 	switch {
-	case isParked: // this node has none of its values
+	case isOffline: // this node has none of its values
 		return false
 	case m.stage == checking && next == m.to:
 		m.since = now // a fill takes as long as it needs, and ends if its receiver is silent

@@ -43,8 +43,8 @@ func (e *clusterEvents) look(st *control.State, duties []control.Entry) {
 			e.add(slog.LevelWarn, "a node is lost: its session has expired", "node", st.Sessions[x.Session].Node,
 				"shards", len(x.Owners), "now_at", receivers(st, x.Owners))
 		}
-		if park, ok := d.(control.Park); ok {
-			e.noteParking(st, park)
+		if offline, ok := d.(control.TakeOffline); ok {
+			e.noteOffline(st, offline)
 		}
 	}
 	before := e.nodes
@@ -79,8 +79,8 @@ func (e *clusterEvents) look(st *control.State, duties []control.Entry) {
 	}
 }
 
-func (e *clusterEvents) noteParking(st *control.State, park control.Park) {
-	for _, x := range park.Sessions {
+func (e *clusterEvents) noteOffline(st *control.State, offline control.TakeOffline) {
+	for _, x := range offline.Sessions {
 		if !e.lost[x.Session] {
 			e.lost[x.Session] = true
 			e.add(slog.LevelWarn, "a node is lost: other nodes get its shards, but the durable keys that they lack wait for it",

@@ -50,6 +50,6 @@ func _(a *agent, st *control.State, id shard.Session) {
 		In((*agent).nextWithholding).Never(st.Index < a.withheld.index)
 	mutant.New("D15: a damaged journal claims its session").Args("-test.run=^TestSchedule_D15").
 		In((*agent).nextWithholding).Never(a.n.loadedShards(st, id) > 0)
-	mutant.New("D15: a damaged journal claims its parked copies").Args("-test.run=^TestSchedule_D15").
+	mutant.New("D15: a damaged journal claims its offline copies").Args("-test.run=^TestSchedule_D15").
 		In((*agent).nextWithholding).Never(st.WaitsFor(a.n.id.Node, a.n.journal.ID))
 }

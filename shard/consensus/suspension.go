@@ -50,7 +50,7 @@ func (a *agent) giveUpIfBehind(now control.Mono, ttl time.Duration) {
 	case !a.mayHaveDurable():
 		t.behind = 0
 		a.holder.Stop()
-	case t.behind >= control.SilentWait-control.ParkWait || !a.hasLastCopies():
+	case t.behind >= control.SilentWait-control.OfflineWait || !a.hasLastCopies():
 		t.isSilent = true
 	}
 }

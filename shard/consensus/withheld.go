@@ -10,7 +10,7 @@ import (
 //	value would be back. If it began with an empty journal, and the backup never returned, no operator could choose the older values.
 //
 // To the leader such a node first looks like one that is down, because it does not register. So its former session expires in
-// favour of the other copies, or is parked. This needs no entry of its own, and works under a leader of 0.16.0.
+// favour of the other copies, or its shards go offline. This needs no entry of its own, and works under a leader of 0.16.0.
 
 // withholding is the phase of a damaged journal. It only advances.
 type withholding uint8
@@ -18,7 +18,7 @@ type withholding uint8
 const (
 	notWithheld      withholding = iota // the journal is intact, or was discarded
 	awaitsSessionEnd                    // a former session may have roles; this process has no session
-	awaitsOtherCopy                     // parked shards name the journal; the session of this process names none
+	awaitsOtherCopy                     // offline shards name the journal; the session of this process names none
 )
 
 // withheldJournal is the agent's part for a damaged journal.

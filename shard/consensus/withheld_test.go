@@ -14,7 +14,7 @@ import (
 func TestSchedule_D15_AJournalIsWithheldWhileAnythingNamesIt(t *testing.T) {
 	const journal = 7
 	former := map[shard.Session]control.Session{5: {Node: "a", Life: 1, Count: journal<<32 + 1}}
-	parked := func(node string, id control.JournalID) map[shard.ID][]control.Copy {
+	offline := func(node string, id control.JournalID) map[shard.ID][]control.Copy {
 		return map[shard.ID][]control.Copy{0: {{Values: 3, Node: node, Journal: id}}}
 	}
 	for name, c := range map[string]struct {
@@ -23,11 +23,11 @@ func TestSchedule_D15_AJournalIsWithheldWhileAnythingNamesIt(t *testing.T) {
 	}{
 		"the log is not applied yet":       {control.State{Index: 99, Term: 4}, awaitsSessionEnd},
 		"the former session is there":      {control.State{Index: 100, Term: 4, Sessions: former}, awaitsSessionEnd},
-		"it was parked":                    {control.State{Index: 100, Term: 4, Parked: parked("a", journal)}, awaitsOtherCopy},
+		"its shards are offline":           {control.State{Index: 100, Term: 4, Offline: offline("a", journal)}, awaitsOtherCopy},
 		"it has expired":                   {control.State{Index: 100, Term: 4}, notWithheld},
 		"a new leader has a shorter log":   {control.State{Index: 90, Term: 5}, notWithheld},
-		"a shard waits for another node":   {control.State{Index: 100, Term: 4, Parked: parked("b", journal)}, notWithheld},
-		"a shard waits for an earlier one": {control.State{Index: 100, Term: 4, Parked: parked("a", journal+1)}, notWithheld},
+		"a shard waits for another node":   {control.State{Index: 100, Term: 4, Offline: offline("b", journal)}, notWithheld},
+		"a shard waits for an earlier one": {control.State{Index: 100, Term: 4, Offline: offline("a", journal+1)}, notWithheld},
 	} {
 		n := &Node{id: identity{Node: "a"}, life: 2}
 		n.Withhold(Journal{ID: journal}, func() {})

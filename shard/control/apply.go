@@ -62,8 +62,8 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applyRenew(e)
 	case Expire:
 		r = st.applyExpire(e)
-	case Park:
-		r = st.applyPark(e)
+	case TakeOffline:
+		r = st.applyTakeOffline(e)
 	case Release:
 		r = st.applyRelease(e)
 	case DrainSession:
@@ -89,7 +89,7 @@ func (st *State) Apply(index uint64, e Entry) Result {
 	default:
 		panic(fmt.Sprintf("control: no rule for %T", e)) // Decode knows a kind that Apply does not
 	}
-	r.Changed = append(r.Changed, st.settleParked()...)
+	r.Changed = append(r.Changed, st.settleOffline()...)
 	if len(r.Changed) > 0 {
 		st.Version++
 	}

@@ -91,7 +91,7 @@ func (st *State) applyMoved(e Moved) Result {
 		return Result{Code: code}
 	case e.Transfer == 0 || st.Shards[e.Shard].Transfer != Transfer{ID: e.Transfer, To: e.To} || !st.live(e.To):
 		return Result{Code: Stale}
-	case st.HasDurable() && st.Shards[e.Shard].Backup.On != e.To && !st.IsParked(e.Shard):
+	case st.HasDurable() && st.Shards[e.Shard].Backup.On != e.To && !st.IsOffline(e.Shard):
 		return Result{Code: Stale}
 	case e.TagFloor > st.Shards[e.Shard].Epoch.Token(shard.MaxSequence) || e.Near < 0 || e.Near > maxSetting:
 		return Result{Code: Refused}

@@ -49,7 +49,7 @@ func (st *State) applyFills(e Fill, change func(s *Shard, to shard.Session) Code
 			continue
 		}
 		s := &st.Shards[f.Shard]
-		if s.Backup.ID != f.Backup || s.Next.ID != f.Next || !st.HasDurable() || st.IsParked(f.Shard) {
+		if s.Backup.ID != f.Backup || s.Next.ID != f.Next || !st.HasDurable() || st.IsOffline(f.Shard) {
 			r.Items[i] = Stale
 			continue
 		}
@@ -101,7 +101,7 @@ func (st *State) Emptied(r Result) int {
 	}
 	emptied := make(map[shard.ID]bool)
 	for _, id := range r.Changed {
-		if st.Shards[id].Values == st.Index && !st.IsParked(id) {
+		if st.Shards[id].Values == st.Index && !st.IsOffline(id) {
 			emptied[id] = true
 		}
 	}
@@ -169,8 +169,8 @@ func (st *State) Role(id shard.ID, of shard.Session) shard.Role {
 	s, role := &st.Shards[id], shard.Role{Shard: id, Index: st.Index}
 	switch {
 	case of == 0, !st.HasDurable():
-	case st.IsParked(id):
-		role.Values, role.Parked = st.parkedRole(id, of), true
+	case st.IsOffline(id):
+		role.Values, role.Offline = st.offlineRole(id, of), true
 	case of == s.Session:
 		role.Values = s.Values
 		role.Owns, role.Epoch = true, s.Epoch

@@ -81,7 +81,7 @@ func wantedBackup(id shard.ID, s *Shard, candidates []Candidate) (best shard.Ses
 // Filled, which the owner may propose as soon as Next is complete.
 func (st *State) BackupSteps(owner shard.Session, candidates []Candidate) (begin, finish []FillShard) {
 	for _, id := range st.shardsOf(owner) {
-		if st.IsParked(id) {
+		if st.IsOffline(id) {
 			continue
 		}
 		s := &st.Shards[id]
@@ -113,7 +113,7 @@ func (st *State) BackupsDue() (due int) {
 	for i := range st.Shards {
 		s := &st.Shards[i]
 		possible := len(staying) > 1 || len(staying) == 1 && !staying[s.Session]
-		if possible && !staying[s.Backup.On] && !st.IsParked(shard.ID(i)) {
+		if possible && !staying[s.Backup.On] && !st.IsOffline(shard.ID(i)) {
 			due++
 		}
 	}

@@ -41,7 +41,7 @@ func (st *State) Check() error {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
-	return st.checkParked()
+	return st.checkOffline()
 }
 
 func (st *State) checkMember(id string, m Member) error {

@@ -35,7 +35,7 @@ const (
 	kindFilled
 	kindResume
 	kindNarrow
-	kindPark
+	kindTakeOffline
 	kindEnd
 )
 
@@ -81,8 +81,8 @@ func (d *decoder) entry(kind uint64) Entry {
 		return Renew{readList(d, 2, func() Renewal { return Renewal{d.session(), d.number()} })}
 	case kindExpire:
 		return d.expire()
-	case kindPark:
-		return Park{readList(d, 3, d.expire)}
+	case kindTakeOffline:
+		return TakeOffline{readList(d, 3, d.expire)}
 	case kindAssign:
 		return Assign{d.owners()}
 	case kindRelease:

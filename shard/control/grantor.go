@@ -119,9 +119,9 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	if !g.leads {
 		return nil
 	}
-	due := g.toPark(now, st)
-	parks := len(due) > 0
-	if !parks {
+	due := g.toTakeOffline(now, st)
+	takesOffline := len(due) > 0
+	if !takesOffline {
 		due = g.expired(now, st)
 	}
 	nodes := g.receivers(now, st, due)
@@ -141,7 +141,7 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	first, then := placeShards(st, nodes, due)
 
 	var out []Entry
-	var park Park
+	var offline TakeOffline
 	for _, id := range due {
 		g.proposed[id] = now
 		over := Expire{Session: id, Seq: g.renewals[id].seq}
@@ -150,14 +150,14 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 				over.Owners = append(over.Owners, o)
 			}
 		}
-		if parks {
-			park.Sessions = append(park.Sessions, over)
+		if takesOffline {
+			offline.Sessions = append(offline.Sessions, over)
 		} else {
 			out = append(out, over)
 		}
 	}
-	if parks {
-		out = append(out, park)
+	if takesOffline {
+		out = append(out, offline)
 	}
 	var assign Assign
 	for _, o := range first {

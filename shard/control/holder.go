@@ -77,7 +77,7 @@ func (h *Holder) NameJournal(id JournalID) {
 	h.sent = h.sent[:0]
 }
 
-// WithholdJournal lets the next registrations name no journal. The parked copies of the node then stay, but its session does not
+// WithholdJournal lets the next registrations name no journal. The offline copies of the node then stay, but its session does not
 // get them. It must precede the first Send.
 func (h *Holder) WithholdJournal() { h.count = withheldCount }
 

@@ -53,7 +53,7 @@ type ShardStatus struct {
 	Epoch    shard.Epoch
 	To       string   // receiver of the current move, or ""
 	Backup   string   // "": none
-	WaitsFor []string // the nodes with the copies of a parked shard
+	WaitsFor []string // the nodes with the copies of an offline shard
 }
 
 // Refusal rejects an operator's request. Text is a sentence that says what to do.
@@ -70,7 +70,7 @@ func (st *State) Overview() Overview {
 		s := &st.Shards[i]
 		o.Shards[i] = ShardStatus{Owner: st.Sessions[s.Session].Node, Epoch: s.Epoch, To: st.Sessions[s.Transfer.To].Node}
 		o.Shards[i].Backup = st.Sessions[s.Backup.On].Node
-		for _, c := range st.Parked[shard.ID(i)] {
+		for _, c := range st.Offline[shard.ID(i)] {
 			o.Shards[i].WaitsFor = append(o.Shards[i].WaitsFor, c.Node)
 		}
 		owned[o.Shards[i].Owner]++

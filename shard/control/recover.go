@@ -25,7 +25,7 @@ func (st *State) Recover(incarnation uint64) bool {
 	st.Index++ // a unique number for the session
 	unknown := shard.Session(st.Index)
 	clear(st.Sessions)
-	st.Parked = nil
+	st.Offline = nil
 	st.Sessions[unknown] = Session{TTL: MaxTTL, Wait: st.Settings.Wait(MaxTTL)}
 	for id, m := range st.Members {
 		m.Session = 0

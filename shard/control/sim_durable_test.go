@@ -151,7 +151,7 @@ func (p *simProc) sendValue(id shard.ID, v *simValues) {
 // proposeMove waits until the receiver is the backup, and has the last change.
 func (p *simProc) proposeMove(m Moved) {
 	switch v := &p.values[m.Shard]; {
-	case !p.st.HasDurable(), p.st.IsParked(m.Shard), v.role.Backup.Session == m.To && v.settled():
+	case !p.st.HasDurable(), p.st.IsOffline(m.Shard), v.role.Backup.Session == m.To && v.settled():
 		v.synced = v.value
 		p.send(m)
 	case p.st.Shards[m.Shard].Epoch == m.Epoch:
@@ -206,14 +206,14 @@ func (s *sim) loadJournal(p *simProc) {
 	p.holder.NameJournal(p.journal)
 }
 
-// failPower kills some or all processes at once, for up to three times the time after which their shards are parked.
+// failPower kills some or all processes at once, for up to three times the time after which their shards go offline.
 func (s *sim) failPower() {
 	all := s.oneIn(3)
 	s.log.calm = true
 	for node := range s.nodes {
 		if p := s.proc(node); p != nil && (all || s.oneIn(2)) {
 			s.kill(p)
-			s.after(nil, s.upTo(3*int64(ParkWait)), func() { s.restart(node) })
+			s.after(nil, s.upTo(3*int64(OfflineWait)), func() { s.restart(node) })
 		}
 	}
 }
@@ -225,9 +225,9 @@ func (s *sim) checkJournals(e Entry, id shard.ID, before *State) {
 		return
 	}
 	was := before.Shards[id]
-	copies := before.Parked[id]
+	copies := before.Offline[id]
 	for _, r := range []Replica{{was.Values, was.Session}, was.Backup} {
-		if on := before.Sessions[r.On]; r.On != 0 && !before.IsParked(id) {
+		if on := before.Sessions[r.On]; r.On != 0 && !before.IsOffline(id) {
 			copies = append(copies, Copy{r.ID, on.Node, on.Journal()})
 		}
 	}
@@ -244,18 +244,18 @@ func (s *sim) noteLosses(e Entry, before *State) {
 	st := s.log.state
 	for id := range shard.ID(len(before.Shards)) {
 		was, now := before.Shards[id], &st.Shards[id]
-		isEmptied := was.Values != 0 && now.Values == st.Index && !st.IsParked(id)
+		isEmptied := was.Values != 0 && now.Values == st.Index && !st.IsOffline(id)
 		if s.journals && isEmptied {
 			s.checkJournals(e, id, before)
 			s.shown[id].lostAt = now.Epoch
 		}
 		switch {
-		case st.IsParked(id):
-			s.count("parked")
-		case before.IsParked(id) && isEmptied:
-			s.count("parked values given up")
-		case before.IsParked(id):
-			s.count("parked values returned")
+		case st.IsOffline(id):
+			s.count("offline")
+		case before.IsOffline(id) && isEmptied:
+			s.count("offline values given up")
+		case before.IsOffline(id):
+			s.count("offline values returned")
 		case was.Values == 0, was.Session == now.Session:
 		case s.log.state.live(was.Session):
 			s.count("moved to the backup")

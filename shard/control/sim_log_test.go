@@ -134,9 +134,9 @@ func (s *sim) commit(data []byte, term uint64) {
 		s.failf("entry %d: %w", l.state.Index+1, err)
 		return
 	}
-	before := &State{Shards: slices.Clone(l.state.Shards), Sessions: maps.Clone(l.state.Sessions), Parked: make(map[shard.ID][]Copy)}
-	for id, copies := range l.state.Parked {
-		before.Parked[id] = slices.Clone(copies)
+	before := &State{Shards: slices.Clone(l.state.Shards), Sessions: maps.Clone(l.state.Sessions), Offline: make(map[shard.ID][]Copy)}
+	for id, copies := range l.state.Offline {
+		before.Offline[id] = slices.Clone(copies)
 	}
 	r := l.state.Apply(l.state.Index+1, e)
 	s.noteLosses(e, before)

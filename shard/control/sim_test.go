@@ -83,7 +83,7 @@ var simMustSee = []string{
 	"doubt fenced", "moved with an intent", "opened closed", "quiet", "quiet refused", "cancelled", "snapshot taken over",
 	"recovered", "TTL changed", "drained", "session drained", "removed", "late renewal granted nothing", "shards even at the end",
 	"moved to the backup", "values resumed", "backup took over", "release refused",
-	"parked", "parked values returned", "parked values given up",
+	"offline", "offline values returned", "offline values given up",
 }
 
 const simSecond = int64(time.Second)
@@ -225,7 +225,7 @@ func (s *sim) run() error {
 	s.play((15 + s.rng.Int64N(40)) * simSecond)
 	if s.journals {
 		s.failPower()
-		s.play(s.now + s.upTo(3*int64(ParkWait)))
+		s.play(s.now + s.upTo(3*int64(OfflineWait)))
 	}
 	if s.err == nil {
 		s.settle()
@@ -283,8 +283,8 @@ func (s *sim) settle() {
 			s.failf("no node serves shard %d although everything was healed: %+v", id, s.log.state.Shards[id])
 		}
 	}
-	if len(s.log.state.Parked) > 0 {
-		s.failf("shards are parked at the end: %+v", s.log.state.Parked)
+	if len(s.log.state.Offline) > 0 {
+		s.failf("shards are offline at the end: %+v", s.log.state.Offline)
 	}
 	if due := s.log.state.BackupsDue(); due > 0 {
 		s.failf("%d shards have no backup at the end", due)

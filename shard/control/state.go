@@ -33,7 +33,7 @@ type State struct {
 	Users    Users
 	Followed Followed
 	Durable  shard.Declaration
-	Parked   map[shard.ID][]Copy
+	Offline  map[shard.ID][]Copy
 }
 
 // Member is a node. Birth is the random id of its data directory: another directory under the

@@ -30,7 +30,7 @@ func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	if err != nil || reserved.NamesDatabase(string(r.Key)) {
 		return err
 	}
-	look := f.noteRead(ctx, time.Now())
+	probe := f.noteRead(ctx, time.Now())
 	noFence := f.checkFence(ctx, *cluster, true)
 	switch {
 	case errors.Is(noFence, ErrRetired):
@@ -38,7 +38,7 @@ func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	case base.IsContextEnd(noFence):
 		return cmp.Or(ctx.Err(), errFenceSlow)
 	}
-	if err := look.await(ctx, due); err != nil {
+	if err := probe.await(ctx, due); err != nil {
 		return err
 	}
 	if r.KeepsHistory = noFence != nil; r.KeepsHistory {
@@ -79,7 +79,7 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 	if f.checker == nil {
 		return nil
 	}
-	look := f.noteRead(ctx, time.Now())
+	probe := f.noteRead(ctx, time.Now())
 	limit := f.config.RequestTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = max(limit, min(time.Until(deadline), slowestLogin))
@@ -96,8 +96,8 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 	if err := f.checkFence(ctx, cluster, true); err != nil {
 		return err
 	}
-	if look != nil {
-		look.endsWithin(ctx, time.Until(look.began.Add(lookPatience)))
+	if probe != nil {
+		probe.endsWithin(ctx, time.Until(probe.began.Add(probePatience)))
 	}
 	_, err := f.checkDatabase(ctx, cluster)
 	return err

@@ -238,7 +238,7 @@ func (s *statements) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.Tra
 
 func (*statements) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func TestALookIsOneStatement(t *testing.T) {
+func TestAProbeIsOneStatement(t *testing.T) {
 	config, err := pgxpool.ParseConfig(startServer(t, database.Postgres).DSN("postgres"))
 	require.NoError(t, err)
 	sent := new(statements)

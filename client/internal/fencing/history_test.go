@@ -30,22 +30,22 @@ const promised = 2 * time.Second
 type primary struct {
 	mu sync.Mutex
 	state
-	looks, checks, loads int
-	lookEnds             []error // the state of each look's context at its end
+	probes, checks, loads int
+	probeEnds             []error // the state of each probe's context at its end
 }
 
 // state is what a test may change.
 type state struct {
-	price     int
-	sign      uint64
-	instance  string
-	lookTakes time.Duration
-	lookErr   error
-	fenceErr  error
+	price      int
+	sign       uint64
+	instance   string
+	probeTakes time.Duration
+	probeErr   error
+	fenceErr   error
 }
 
 func newPrimary() *primary {
-	return &primary{state: state{price: 200, sign: 1, instance: "first", lookTakes: time.Millisecond}}
+	return &primary{state: state{price: 200, sign: 1, instance: "first", probeTakes: time.Millisecond}}
 }
 
 func (p *primary) with(do func()) {
@@ -78,10 +78,10 @@ func (p *primary) Instance(context.Context) (id string, _ error) {
 
 func (p *primary) History(ctx context.Context) (uint64, error) {
 	var then state
-	p.with(func() { then, p.looks = p.state, p.looks+1 })
-	err := nap.Sleep(ctx, then.lookTakes)
-	p.with(func() { p.lookEnds = append(p.lookEnds, err) })
-	return then.sign, errors.Join(err, then.lookErr)
+	p.with(func() { then, p.probes = p.state, p.probes+1 })
+	err := nap.Sleep(ctx, then.probeTakes)
+	p.with(func() { p.probeEnds = append(p.probeEnds, err) })
+	return then.sign, errors.Join(err, then.probeErr)
 }
 
 func (p *primary) load(context.Context, int) (price int, _ error) {
@@ -165,7 +165,7 @@ func TestSchedule_H19_NoLostRowAfterTwoSeconds(t *testing.T) {
 			"idle": func(_ *shop, db *primary) {
 				time.Sleep(2 * time.Minute)
 				db.failOver()
-				db.with(func() { db.lookTakes = 350 * time.Millisecond })
+				db.with(func() { db.probeTakes = 350 * time.Millisecond })
 			},
 		} {
 			t.Run(name+"/"+use, func(t *testing.T) {
@@ -203,15 +203,15 @@ func TestSchedule_H19_GetManyGetsNoLostRow(t *testing.T) {
 	})
 }
 
-// 1 A program starts while its looks fail, and takes copies without a sign. 2 Its first sign is that of the next history.
+// 1 A program starts while its probes fail, and takes copies without a sign. 2 Its first sign is that of the next history.
 func TestSchedule_H19_AProgramStartsWithoutASign(t *testing.T) {
 	withShop(t, func(t *testing.T, old *shop, db *primary, server *clienttest.Cache) {
 		require.NoError(t, old.Close())
-		db.with(func() { db.lookErr = errors.New("connection refused") })
+		db.with(func() { db.probeErr = errors.New("connection refused") })
 		s := newShop(t, server, db, client.Options{}, cache.Near())
 		s.readFor(5 * time.Second)
 		db.failOver()
-		db.with(func() { db.lookErr = nil })
+		db.with(func() { db.probeErr = nil })
 		s.readFor(promised - time.Second/10)
 		s.requireCached(db, 100)
 	})
@@ -238,21 +238,21 @@ func TestSchedule_H19_AProgramWithoutAFenceGetsNoLostRow(t *testing.T) {
 	})
 }
 
-func TestLooksFollowTheUseOfAClient(t *testing.T) {
+func TestProbesFollowTheUseOfAClient(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop, db *primary, server *clienttest.Cache) {
-		db.count(&db.looks)
+		db.count(&db.probes)
 		db.count(&db.checks)
-		require.Zero(t, s.readFor(time.Minute), "no read waits for a look")
-		require.InDelta(t, 62, db.count(&db.looks), 2)
+		require.Zero(t, s.readFor(time.Minute), "no read waits for a probe")
+		require.InDelta(t, 62, db.count(&db.probes), 2)
 		require.InDelta(t, 3, db.count(&db.checks), 1)
 
 		time.Sleep(time.Hour)
-		require.InDelta(t, 62, db.count(&db.looks), 2, "they end a minute after the last read")
+		require.InDelta(t, 62, db.count(&db.probes), 2, "they end a minute after the last read")
 		require.LessOrEqual(t, db.count(&db.checks), 1)
 
 		newShop(t, server, db, client.Options{})
 		time.Sleep(time.Hour)
-		require.Zero(t, db.count(&db.looks)+db.count(&db.checks))
+		require.Zero(t, db.count(&db.probes)+db.count(&db.checks))
 	})
 }
 
@@ -267,7 +267,7 @@ func TestANewSignRepeatsTheCheckOfTheFence(t *testing.T) {
 
 type tenantKey struct{}
 
-// hooked is a primary whose pool wants a tenant. It counts the looks that have none, or that have a label of the request.
+// hooked is a primary whose pool wants a tenant. It counts the probes that have none, or that have a label of the request.
 type hooked struct {
 	*primary
 	wrong *atomic.Int32
@@ -280,7 +280,7 @@ func (h hooked) History(ctx context.Context) (uint64, error) {
 	return h.primary.History(ctx)
 }
 
-func TestEachLookHasTheValuesOfAReader(t *testing.T) {
+func TestEachProbeHasTheValuesOfAReader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		db := hooked{newPrimary(), new(atomic.Int32)}
 		prices := cache.New(clienttest.New(t, db), "price", db.load)
@@ -291,23 +291,23 @@ func TestEachLookHasTheValuesOfAReader(t *testing.T) {
 			require.NoError(t, err)
 			time.Sleep(12 * time.Second)
 		}
-		require.Greater(t, db.count(&db.looks), 30)
+		require.Greater(t, db.count(&db.probes), 30)
 		require.Zero(t, db.wrong.Load())
-		db.with(func() { require.NotContains(t, db.lookEnds, context.Canceled) })
+		db.with(func() { require.NotContains(t, db.probeEnds, context.Canceled) })
 	})
 }
 
 func TestHitsGoOnDuringAnOutage(t *testing.T) {
-	for name, outage := range map[string]state{"refused": {lookErr: errors.New("connection refused")}, "silent": {lookTakes: time.Hour}} {
+	for name, outage := range map[string]state{"refused": {probeErr: errors.New("connection refused")}, "silent": {probeTakes: time.Hour}} {
 		t.Run(name, func(t *testing.T) {
 			withShop(t, func(t *testing.T, s *shop, db *primary, _ *clienttest.Cache) {
-				db.with(func() { db.lookErr, db.lookTakes = outage.lookErr, outage.lookTakes })
+				db.with(func() { db.probeErr, db.probeTakes = outage.probeErr, outage.probeTakes })
 				require.Zero(t, s.readFor(3*time.Minute))
 				require.Zero(t, db.count(&db.loads))
 				require.Contains(t, s.log.String(), "does not tell its history", "the other checks succeed")
 
 				db.failOver()
-				db.with(func() { db.lookErr, db.lookTakes = nil, time.Millisecond })
+				db.with(func() { db.probeErr, db.probeTakes = nil, time.Millisecond })
 				s.readFor(promised - time.Second/10)
 				s.requireCached(db, 100)
 			})
@@ -315,33 +315,33 @@ func TestHitsGoOnDuringAnOutage(t *testing.T) {
 	}
 }
 
-// A driver may need some seconds to give up on a dead host, in each look.
-func TestASlowLookGetsMoreTime(t *testing.T) {
+// A driver may need some seconds to give up on a dead host, in each probe.
+func TestASlowProbeGetsMoreTime(t *testing.T) {
 	withShop(t, func(t *testing.T, s *shop, db *primary, _ *clienttest.Cache) {
-		db.with(func() { db.lookTakes = 6 * time.Second })
+		db.with(func() { db.probeTakes = 6 * time.Second })
 		db.failOver()
 		s.readFor(15 * time.Second)
 		s.requireCached(db, 100)
 	})
 }
 
-// 1 A look begins at the old primary, and is slow. 2 A later look finds the new one. 3 The first brings the former sign back.
+// 1 A probe begins at the old primary, and is slow. 2 A later probe finds the new one. 3 The first brings the former sign back.
 func TestSchedule_H19_ALateAnswerIsIgnored(t *testing.T) {
 	withShop(t, func(t *testing.T, old *shop, db *primary, server *clienttest.Cache) {
 		require.NoError(t, old.Close())
 		s := &shop{t: t, Client: server.Client(client.Options{Fencer: deaf{db}, Logger: slog.New(slog.DiscardHandler)})}
 		s.prices = cache.New(s.Client, "price", db.load)
 		s.readFor(3 * time.Second)
-		db.with(func() { db.lookTakes = 3 * time.Second })
+		db.with(func() { db.probeTakes = 3 * time.Second })
 		s.readFor(time.Second)
 		db.failOver()
-		db.with(func() { db.lookTakes = time.Millisecond })
+		db.with(func() { db.probeTakes = time.Millisecond })
 		s.readFor(10 * time.Second)
 		require.Equal(t, map[string]uint64{"failover": 1}, s.Stats().Warnings)
 	})
 }
 
-// deaf is a primary whose looks ignore their context.
+// deaf is a primary whose probes ignore their context.
 type deaf struct{ *primary }
 
 func (d deaf) History(ctx context.Context) (uint64, error) {
@@ -357,7 +357,7 @@ func TestAServerWithoutASignIsAskedRarely(t *testing.T) {
 			s.read()
 			time.Sleep(10 * time.Second)
 		}
-		require.Less(t, db.count(&db.looks), 15)
+		require.Less(t, db.count(&db.probes), 15)
 		require.Empty(t, s.log.String())
 	})
 }
@@ -381,7 +381,7 @@ func TestIgnoreFailovers(t *testing.T) {
 		db.with(func() { db.sign++ })
 		s.readFor(time.Minute)
 		require.Equal(t, len(ids), db.count(&db.loads))
-		require.Zero(t, db.count(&db.looks))
+		require.Zero(t, db.count(&db.probes))
 	})
 }
 
@@ -440,17 +440,17 @@ func TestSchedule_H19_ACopyOfTheDatabaseNamesNoSign(t *testing.T) {
 	})
 }
 
-func TestCloseLetsAQuickLookEnd(t *testing.T) {
+func TestCloseLetsAQuickProbeEnd(t *testing.T) {
 	for takes, want := range map[time.Duration]error{450 * time.Millisecond: nil, time.Hour: context.Canceled} {
 		bubble.Test(t, func(t *testing.T) {
 			db := newPrimary()
-			db.lookTakes = takes
+			db.probeTakes = takes
 			s := newShop(t, clienttest.Start(t), db, client.Options{})
 			s.read()
 			began := time.Now()
 			require.NoError(t, s.Close())
 			require.Less(t, time.Since(began), time.Second)
-			require.Equal(t, []error{want}, db.lookEnds)
+			require.Equal(t, []error{want}, db.probeEnds)
 		})
 	}
 }

@@ -19,10 +19,10 @@ func _(j, sweep *job, n neighbour, id uint32) {
 }
 
 // The mutants of the sign.
-func _(f *Fences, h *history, l *look, known *confirmation) {
-	mutant.New("H19: the timer does not look").In((*Fences).runTimer).Skip(f.lookIfDue).Args("-test.run=LooksFollow")
-	mutant.New("H19: a read after a pause does not wait for its look").In((*Fences).beginLook).Skip(l.awaited)
-	mutant.New("H19: a late answer replaces a newer one").In((*Fences).runLook).Never(l.began.Before(h.answered))
+func _(f *Fences, h *history, p *probe, known *confirmation) {
+	mutant.New("H19: the timer does not probe").In((*Fences).runTimer).Skip(f.probeIfDue).Args("-test.run=ProbesFollow")
+	mutant.New("H19: a read after a pause does not wait for its probe").In((*Fences).beginProbe).Skip(p.awaited)
+	mutant.New("H19: a late answer replaces a newer one").In((*Fences).runProbe).Never(p.began.Before(h.answered))
 	mutant.New("H19: copies outlive their sign").In((*Fences).takeSign).Skip(f.config.Router.VoidCopies)
 	mutant.New("H19: a confirmation holds for any sign").In((*Fences).confirmation).Always(known.sign == f.history.sign.Load())
 }

@@ -42,7 +42,7 @@ func (f *Fences) sweep(ctx context.Context, j *job) {
 		f.onlySingly.Store(true)
 		return
 	}
-	neighbours := f.lookAround(j.first)
+	neighbours := f.probeAround(j.first)
 	f.begin(j)
 	ctx, cancel := context.WithTimeout(ctx, j.length)
 	defer cancel()
@@ -71,8 +71,8 @@ type neighbour struct {
 	inDoubt bool
 }
 
-// lookAround finds the doubts of the neighbours, once in each of their epochs.
-func (f *Fences) lookAround(wanted need) (found []neighbour) {
+// probeAround finds the doubts of the neighbours, once in each of their epochs.
+func (f *Fences) probeAround(wanted need) (found []neighbour) {
 	own := f.shardOf(wanted.cluster, wanted.key)
 	if wanted.on == nil || f.wasSwept(target{wanted.cluster, own}, shard.EpochOf(wanted.token)) {
 		return nil

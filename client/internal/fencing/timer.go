@@ -25,15 +25,15 @@ type timer struct {
 // asks reports whether the client has questions for its database.
 func (f *Fences) asks() bool { return f.checker != nil || f.history.historian != nil }
 
-// noteRead keeps the timer running. It returns the look for which the read must wait, or nil.
-func (f *Fences) noteRead(ctx context.Context, now time.Time) *look {
+// noteRead keeps the timer running. It returns the probe for which the read must wait, or nil.
+func (f *Fences) noteRead(ctx context.Context, now time.Time) *probe {
 	if t := &f.timer; t.reader.Load() == nil {
 		t.reader.Store(new(ctx))
 		if t.running.CompareAndSwap(false, true) {
 			f.config.Router.Go(f.runTimer)
 		}
 	}
-	return f.awaitedLook(ctx, now)
+	return f.awaitedProbe(ctx, now)
 }
 
 // runTimer passes the values of the last reader's context on, because a hook of the pool may need them.
@@ -49,7 +49,7 @@ func (f *Fences) runTimer() {
 		if time.Since(lastRead) >= inUseFor && t.stop() {
 			return
 		}
-		f.lookIfDue(ctx)
+		f.probeIfDue(ctx)
 	}
 }
 

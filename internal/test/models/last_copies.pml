@@ -1,6 +1,6 @@
 /* The last copies of a durable value: an owner and its backup are cut off, crash, stop and start, alone or together, and may lose
  * their disks, or the end of their journals. A change makes the next version; 0 is a lost value. The other nodes keep a leader,
- * which may park at any time.
+ * which may take the shard offline at any time.
  * Assumed: the model backups, for fills, moves and late batches; and that the leader has noticed a node's silence before it
  * ends the session of that node's partner.
  *
@@ -18,11 +18,11 @@ mtype = { Nothing,
 	AwaitBackup,   /* nor does that backup */
 	AwaitQuickest, /* nor does a node that has stopped, while its partner is still stopping */
 	KeepLast,      /* the leader refuses the Release of such a session */
-	ParkBoth,      /* Park names the copy of the backup too */
+	NameBoth,      /* TakeOffline names the copy of the backup too */
 	NamedCopy,     /* a journal counts only if the State names it */
 	DropBackup,    /* an owner that resumes has no backup */
 	WithholdRoles, /* a node whose journal is behind does not claim its former session */
-	WithholdCopy   /* nor its parked copy */
+	WithholdCopy   /* nor its offline copy */
 };
 #include "rules.h"
 #define NONE 2
@@ -33,7 +33,7 @@ mtype = { Nothing,
 #define STARTING 4
 
 byte owner, backup = 1;  /* the State */
-bit parked[2], draining[2];
+bit offline[2], draining[2];
 bit releasing[2];  /* a proposal under way */
 byte phase[2], value[2] = 1, disk[2] = 1;
 bit broken[2];  /* the journal of its session is lost */
@@ -47,7 +47,7 @@ byte newest = 1, shown = 1, faults;
 #define AWAITED (!broken[n] && (owner == n && backup == NONE && rule(AwaitAlone) || \
 	owner == n && backup != NONE && !PARTNER_COUNTS && rule(AwaitOwner) || backup == n && !PARTNER_COUNTS && rule(AwaitBackup)))
 #define SILENT(n) (phase[n] != UP && phase[n] != STOPPING)
-#define WITHHOLDS (behind[n] && (HAS_ROLE && rule(WithholdRoles) || parked[n] && rule(WithholdCopy)))  /* agent.nextWithholding */
+#define WITHHOLDS (behind[n] && (HAS_ROLE && rule(WithholdRoles) || offline[n] && rule(WithholdCopy)))  /* agent.nextWithholding */
 #define MAY_FAIL (faults < FAULTS)
 
 inline endSession() {  /* State.endSession */
@@ -83,22 +83,22 @@ proctype Node(byte n) {
 
 	:: d_step { HAS_ROLE && SILENT(n) && !AWAITED -> endSession() }  /* Grantor.awaits */
 	:: d_step { HAS_ROLE && releasing[n] && (!AWAITED || without(KeepLast)) -> endSession() }  /* Grantor.Keeps */
-	:: d_step { owner == n && SILENT(n) && (backup == NONE || SILENT(1 - n)) ->  /* State.applyPark */
-		parked[n] = 1; parked[1 - n] = (backup != NONE && rule(ParkBoth));
-		assert(backup == NONE || parked[1 - n] || broken[1 - n]);
+	:: d_step { owner == n && SILENT(n) && (backup == NONE || SILENT(1 - n)) ->  /* State.applyTakeOffline */
+		offline[n] = 1; offline[1 - n] = (backup != NONE && rule(NameBoth));
+		assert(backup == NONE || offline[1 - n] || broken[1 - n]);
 		owner = NONE; backup = NONE; unsent = 0; releasing[0] = 0; releasing[1] = 0
 	   }
 
 	:: d_step { phase[n] == DOWN -> phase[n] = STARTING; value[n] = disk[n] }  /* member.loadJournal */
 	:: d_step { phase[n] == STARTING && !WITHHOLDS ->
 		if
-		:: broken[n] -> when(HAS_ROLE, endSession()); parked[n] = 0  /* agent.endPredecessors, State.isGone */
+		:: broken[n] -> when(HAS_ROLE, endSession()); offline[n] = 0  /* agent.endPredecessors, State.isGone */
 		:: else -> when(owner == n && rule(DropBackup), backup = NONE)  /* State.applyResume */
 		fi;
 		phase[n] = UP; broken[n] = 0; behind[n] = 0; draining[n] = 0; releasing[n] = 0
 	   }
-	:: d_step { phase[n] == UP && (parked[n] || parked[1 - n] && without(NamedCopy)) ->  /* State.settle */
-		owner = n; unsynced[n] = 1; parked[0] = 0; parked[1] = 0
+	:: d_step { phase[n] == UP && (offline[n] || offline[1 - n] && without(NamedCopy)) ->  /* State.settle */
+		owner = n; unsynced[n] = 1; offline[0] = 0; offline[1] = 0
 	   }
 	od
 }

@@ -45,7 +45,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran map[str
 	mutant.New("Q43: a load that ended at an empty result vouches for all values").In((*Load).noteStatements).Replace(ran[text], false).
 		Args("-test.run=Q43_")
 	mutant.New("Q44: a value outlives the time in its statement").In((*Load).checkTimes).Never(len(readings) > 0).Args("-test.run=Q44_")
-	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(slices.ContainsFunc(replies, w.isReply)).
+	mutant.New("Q7: Wait does not wait for the reply").In((*wait).probe).Always(slices.ContainsFunc(replies, w.isReply)).
 		Args("-test.run=Q7_|Q9_Names")
 }
 

@@ -42,7 +42,7 @@ const (
 
 // History finds the sign of the primary's history.
 //
-// The usual look is one statement, which has a row if the history is still the same. A statement without results needs no
+// The usual probe is one statement, which has a row if the history is still the same. A statement without results needs no
 // preparation with any driver, so it is safe behind a pooler. In all other cases a transaction follows, which reaches the primary
 // also behind a proxy that splits reads from writes, and closes a connection to a standby.
 type History struct {

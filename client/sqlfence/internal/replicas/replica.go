@@ -114,15 +114,15 @@ func (r *replica[C]) report(ctx context.Context, replicaErr error, log *slog.Log
 	if ctx.Err() == nil && replicaErr != errHurried {
 		r.health.loaded(replicaErr, time.Now(), log)
 	} else if replicaErr != nil {
-		go r.lookForHang(log)
+		go r.probeForHang(log)
 	}
 	return placeOf(replicaErr)
 }
 
 var errHurried = errors.New("the load cannot wait any longer")
 
-// lookForHang follows a load that has left early. Otherwise callers with short deadlines would never learn of a hang.
-func (r *replica[C]) lookForHang(log *slog.Logger) {
+// probeForHang follows a load that has left early. Otherwise callers with short deadlines would never learn of a hang.
+func (r *replica[C]) probeForHang(log *slog.Logger) {
 	if _, err := r.pings.next().wait(context.Background()); err == errNoAnswer {
 		r.health.loaded(err, time.Now(), log)
 	}

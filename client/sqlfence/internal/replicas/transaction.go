@@ -57,7 +57,7 @@ type lastPosition struct {
 	at time.Time
 }
 
-// positionLife limits how long a server is trusted without a new look at its history.
+// positionLife limits how long a server is trusted without a new probe of its history.
 const positionLife = time.Second
 
 // begin returns a transaction whose snapshot has all commits of a position. A probe always asks for the replica's position, and keeps

@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// A shard is parked while its durable values are only on the disks of nodes without a session. It has an owner, which serves
+// A shard is offline while its durable values are only on the disks of nodes without a session. It has an owner, which serves
 // its other keys. A node that returns with such a copy becomes the shard's backup, and a planned move then makes it the owner.
 
 // JournalID names the journal of a node, which has all that the sessions with this id have confirmed. A process puts it above
@@ -40,17 +40,17 @@ type Copy struct {
 
 func (c Copy) belongsTo(s Session) bool { return s.Node == c.Node && s.Journal() == c.Journal }
 
-// Park ends sessions as Expire does, but parks the shards whose values no other session has. It ends them in one step:
+// TakeOffline ends sessions as Expire does, but takes those shards offline whose values no other session has. It ends them in one step:
 //
-//	1 The owner's session ends, so its silent backup has the only copy. 2 That session is parked. 3 Only the owner returns.
-type Park struct{ Sessions []Expire }
+//	1 The owner's session ends, so its silent backup has the only copy. 2 That session ends, and the shard goes offline. 3 Only the owner returns.
+type TakeOffline struct{ Sessions []Expire }
 
-// IsParked reports whether the durable keys of a shard wait for a node.
-func (st *State) IsParked(id shard.ID) bool { return len(st.Parked[id]) > 0 }
+// IsOffline reports whether the durable keys of a shard wait for a node.
+func (st *State) IsOffline(id shard.ID) bool { return len(st.Offline[id]) > 0 }
 
-// WaitsFor reports whether a parked shard has a copy in this journal of a node.
+// WaitsFor reports whether an offline shard has a copy in this journal of a node.
 func (st *State) WaitsFor(node string, journal JournalID) bool {
-	for _, copies := range st.Parked {
+	for _, copies := range st.Offline {
 		if slices.ContainsFunc(copies, func(c Copy) bool { return c.Node == node && c.Journal == journal }) {
 			return true
 		}
@@ -58,8 +58,8 @@ func (st *State) WaitsFor(node string, journal JournalID) bool {
 	return false
 }
 
-// canPark is false while the stored state has a session of 0.15.0 or earlier, whose values are in no journal.
-func (st *State) canPark() bool {
+// canTakeOffline is false while the stored state has a session of 0.15.0 or earlier, whose values are in no journal.
+func (st *State) canTakeOffline() bool {
 	for _, s := range st.Sessions {
 		if s.Node != "" && s.Count < withheldCount {
 			return false
@@ -68,7 +68,7 @@ func (st *State) canPark() bool {
 	return true
 }
 
-func (st *State) applyPark(e Park) (r Result) {
+func (st *State) applyTakeOffline(e TakeOffline) (r Result) {
 	ends := make(map[shard.Session]bool)
 	for _, x := range e.Sessions {
 		if s, ok := st.Sessions[x.Session]; !ok || s.Seq != x.Seq || ends[x.Session] {
@@ -78,9 +78,9 @@ func (st *State) applyPark(e Park) (r Result) {
 	}
 	for id := range shard.ID(len(st.Shards)) {
 		s := &st.Shards[id]
-		if st.HasDurable() && !st.IsParked(id) && ends[s.Session] && (s.Backup.ID == 0 || ends[s.Backup.On]) {
-			st.park(id, Replica{s.Values, s.Session})
-			st.park(id, s.Backup)
+		if st.HasDurable() && !st.IsOffline(id) && ends[s.Session] && (s.Backup.ID == 0 || ends[s.Backup.On]) {
+			st.addOfflineCopy(id, Replica{s.Values, s.Session})
+			st.addOfflineCopy(id, s.Backup)
 		}
 	}
 	for _, x := range e.Sessions {
@@ -92,35 +92,35 @@ func (st *State) applyPark(e Park) (r Result) {
 	return r
 }
 
-func (st *State) park(id shard.ID, r Replica) {
+func (st *State) addOfflineCopy(id shard.ID, r Replica) {
 	on := st.Sessions[r.On]
 	if on.Journal() == 0 {
 		return
 	}
-	if st.Parked == nil {
-		st.Parked = make(map[shard.ID][]Copy)
+	if st.Offline == nil {
+		st.Offline = make(map[shard.ID][]Copy)
 	}
-	st.Parked[id] = append(st.Parked[id], Copy{r.ID, on.Node, on.Journal()})
+	st.Offline[id] = append(st.Offline[id], Copy{r.ID, on.Node, on.Journal()})
 }
 
-// settleParked follows each entry, and returns the shards that it has changed.
-func (st *State) settleParked() (changed []shard.ID) {
-	for id := range st.Parked {
+// settleOffline follows each entry, and returns the shards that it has changed.
+func (st *State) settleOffline() (changed []shard.ID) {
+	for id := range st.Offline {
 		if st.settle(id) {
 			changed = append(changed, id)
 		}
 	}
-	if len(st.Parked) == 0 {
-		st.Parked = nil
+	if len(st.Offline) == 0 {
+		st.Offline = nil
 	}
 	slices.Sort(changed)
 	return changed
 }
 
 func (st *State) settle(id shard.ID) (changed bool) {
-	s, before := &st.Shards[id], len(st.Parked[id])
-	copies := slices.DeleteFunc(st.Parked[id], st.isGone)
-	st.Parked[id] = copies
+	s, before := &st.Shards[id], len(st.Offline[id])
+	copies := slices.DeleteFunc(st.Offline[id], st.isGone)
+	st.Offline[id] = copies
 	own := slices.IndexFunc(copies, func(c Copy) bool { return c.belongsTo(st.Sessions[s.Session]) })
 	switch {
 	case own >= 0:
@@ -131,7 +131,7 @@ func (st *State) settle(id shard.ID) (changed bool) {
 	default:
 		return st.bindCopy(s, copies) || len(copies) < before
 	}
-	delete(st.Parked, id)
+	delete(st.Offline, id)
 	if s.Transfer.ID != 0 { // its owner has not waited for a backup
 		st.raiseEpoch(id, 0)
 	}
@@ -161,9 +161,9 @@ func (st *State) bindCopy(s *Shard, copies []Copy) bool {
 	return s.Backup != before
 }
 
-// parkedRole lets each node keep its copy until one is used.
-func (st *State) parkedRole(id shard.ID, of shard.Session) (values uint64) {
-	for _, c := range st.Parked[id] {
+// offlineRole lets each node keep its copy until one is used.
+func (st *State) offlineRole(id shard.ID, of shard.Session) (values uint64) {
+	for _, c := range st.Offline[id] {
 		if c.belongsTo(st.Sessions[of]) {
 			return c.Values
 		}
@@ -171,9 +171,9 @@ func (st *State) parkedRole(id shard.ID, of shard.Session) (values uint64) {
 	return 0
 }
 
-// returns has the moves of the parked shards to the nodes that are back.
+// returns has the moves of the offline shards to the nodes that are back.
 func (st *State) returns() (moves []Assignment) {
-	for _, id := range slices.Sorted(maps.Keys(st.Parked)) {
+	for _, id := range slices.Sorted(maps.Keys(st.Offline)) {
 		if s := &st.Shards[id]; s.Backup.On != 0 && !st.Sessions[s.Backup.On].Draining {
 			moves = append(moves, Assignment{id, s.Epoch, s.Backup.On})
 		}
@@ -181,25 +181,25 @@ func (st *State) returns() (moves []Assignment) {
 	return moves
 }
 
-func (st *State) checkParked() error {
-	for id, copies := range st.Parked {
+func (st *State) checkOffline() error {
+	for id, copies := range st.Offline {
 		if int(id) >= len(st.Shards) || !st.HasDurable() || len(copies) == 0 || slices.ContainsFunc(copies, st.isGone) {
-			return fmt.Errorf("shard %d is parked with the copies %v", id, copies)
+			return fmt.Errorf("shard %d is offline with the copies %v", id, copies)
 		}
 	}
 	return nil
 }
 
-func (m Park) encode(e *encoder) {
-	e.number(kindPark)
+func (m TakeOffline) encode(e *encoder) {
+	e.number(kindTakeOffline)
 	writeList(e, m.Sessions, e.expire)
 }
 
-// parked writes the last part of a snapshot.
-func (e *encoder) parked(st *State) {
-	writeList(e, slices.Sorted(maps.Keys(st.Parked)), func(id shard.ID) {
+// offline writes the last part of a snapshot.
+func (e *encoder) offline(st *State) {
+	writeList(e, slices.Sorted(maps.Keys(st.Offline)), func(id shard.ID) {
 		e.number(uint64(id))
-		writeList(e, st.Parked[id], func(c Copy) {
+		writeList(e, st.Offline[id], func(c Copy) {
 			e.number(c.Values)
 			e.text(c.Node)
 			e.number(uint64(c.Journal))
@@ -207,15 +207,15 @@ func (e *encoder) parked(st *State) {
 	})
 }
 
-func (d *decoder) parked() map[shard.ID][]Copy {
-	parked := make(map[shard.ID][]Copy)
+func (d *decoder) offline() map[shard.ID][]Copy {
+	offline := make(map[shard.ID][]Copy)
 	readCopy := func() Copy { return Copy{d.number(), d.text(), JournalID(d.atMost(1<<journalShift - 1))} }
 	for range d.count(5) {
 		id := d.id()
-		parked[id] = readList(d, 3, readCopy)
+		offline[id] = readList(d, 3, readCopy)
 	}
-	if len(parked) == 0 {
+	if len(offline) == 0 {
 		return nil
 	}
-	return parked
+	return offline
 }

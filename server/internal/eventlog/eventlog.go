@@ -1,8 +1,8 @@
-// Package journal remembers recent events in a fixed amount of memory.
+// Package eventlog remembers recent events in a fixed amount of memory.
 //
 // A node has a Ring for each bucket, guarded by the lock that a command holds anyway. So recording an event writes no memory that
 // other buckets share, and the events of a key have the order in which they took effect.
-package journal
+package eventlog
 
 import (
 	"encoding/binary"

@@ -40,25 +40,25 @@ func (s *leading) lead(at time.Duration, others ...shard.Session) {
 	}
 }
 
-func newParked(t *testing.T) (s *leading, before Shard) {
+func newOffline(t *testing.T) (s *leading, before Shard) {
 	s = newJournaling(t)
 	before = s.st.Shards[0]
-	s.lead(ParkWait - time.Second)
+	s.lead(OfflineWait - time.Second)
 	require.Equal(t, before, s.st.Shards[0])
-	s.lead(ParkWait)
+	s.lead(OfflineWait)
 	require.Equal(t, s.l, s.st.Shards[0].Session)
-	require.Equal(t, []Copy{{before.Values, "A", 1}, {before.Backup.ID, "B", 2}}, s.st.Parked[0])
+	require.Equal(t, []Copy{{before.Values, "A", 1}, {before.Backup.ID, "B", 2}}, s.st.Offline[0])
 	return s, before
 }
 
 func TestSchedule_D13_EitherCopyEndsTheWait(t *testing.T) {
 	for node, journal := range map[string]JournalID{"A": 1, "B": 2} {
-		s, before := newParked(t)
+		s, before := newOffline(t)
 		s.lead(100 * time.Hour)
-		require.Equal(t, shard.Role{Index: s.st.Index, Parked: true}, s.st.Role(0, s.l), "the owner serves no durable key")
+		require.Equal(t, shard.Role{Index: s.st.Index, Offline: true}, s.st.Role(0, s.l), "the owner serves no durable key")
 		restored, err := Restore(s.st.Snapshot())
 		require.NoError(t, err)
-		require.Equal(t, s.st.Parked, restored.Parked)
+		require.Equal(t, s.st.Offline, restored.Offline)
 
 		values := map[string]uint64{"A": before.Values, "B": before.Backup.ID}[node]
 		back := s.start(node, journal)
@@ -79,36 +79,36 @@ func TestSchedule_D13_NoTimerEndsTheLastCopies(t *testing.T) {
 }
 
 func TestSchedule_D13_OnlyTheLossOfAllCopiesEmptiesAShard(t *testing.T) {
-	s, _ := newParked(t)
+	s, _ := newOffline(t)
 	s.must(RemoveMember{"A"})
-	require.True(t, s.st.IsParked(0))
+	require.True(t, s.st.IsOffline(0))
 	m := s.st.Members["B"]
 	r := s.st.Apply(s.st.Index+1, Register{"B", m.Birth, m.Life + 1, 9<<journalShift + 1})
-	require.False(t, s.st.IsParked(0), "B has returned without its journal")
+	require.False(t, s.st.IsOffline(0), "B has returned without its journal")
 	require.Equal(t, 1, s.st.Emptied(r))
 }
 
 // Such a session is left after an upgrade from 0.15.0 for which all nodes were stopped.
-func TestSchedule_D13_NothingIsParkedWhileASessionHasNoJournal(t *testing.T) {
+func TestSchedule_D13_NoShardGoesOfflineWhileASessionHasNoJournal(t *testing.T) {
 	s := newJournaling(t)
 	s.must(Release{Node: "C", Session: s.l})
 	s.l = s.start("C", 0)
-	s.lead(ParkWait)
+	s.lead(OfflineWait)
 	require.Equal(t, s.a, s.st.Shards[0].Session)
 	s.lead(SilentWait)
 	s.lead(SilentWait + time.Second)
 	require.Equal(t, s.l, s.st.Shards[0].Session)
-	require.Empty(t, s.st.Parked)
+	require.Empty(t, s.st.Offline)
 }
 
 // 1 D dies while it runs 0.15.0, and nobody forgets it. 2 The others are upgraded. 3 An owner and its backup are down for a minute.
-func TestSchedule_D13_ADeadMemberWithoutAJournalDoesNotPreventParking(t *testing.T) {
+func TestSchedule_D13_ADeadMemberWithoutAJournalKeepsNoShardOnline(t *testing.T) {
 	s := newJournaling(t)
 	s.must(PutMember{Node: "D", Birth: "b"})
 	s.must(Release{Node: "D", Session: s.start("D", 0)})
-	s.lead(ParkWait)
+	s.lead(OfflineWait)
 	s.lead(SilentWait + time.Second)
-	require.True(t, s.st.IsParked(0))
+	require.True(t, s.st.IsOffline(0))
 }
 
 // 1 B finds that A has all its values. 2 A crashes, and B inherits its shards. 3 The Release of B arrives.
@@ -128,19 +128,19 @@ func TestSchedule_D13_AnHeirDoesNotExpire(t *testing.T) {
 	heir := s.start("A", 1)
 	s.renew(0)
 	require.Empty(t, s.g.expired(s.renew(10*time.Second, s.l), s.st))
-	s.lead(ParkWait)
+	s.lead(OfflineWait)
 	require.NotContains(t, s.st.Sessions, heir)
-	require.True(t, s.st.IsParked(0))
+	require.True(t, s.st.IsOffline(0))
 }
 
-func TestSchedule_D1_OnlyAParkedShardMovesWithoutItsValues(t *testing.T) {
+func TestSchedule_D1_OnlyAnOfflineShardMovesWithoutItsValues(t *testing.T) {
 	s := newJournaling(t)
 	s.refused(Stale, s.planMove(0, s.l))
 }
 
-// 1 A shard is parked for A and B. 2 A returns with a damaged journal. 3 Its older values are served, or its copy is struck off.
+// 1 A shard is offline for A and B. 2 A returns with a damaged journal. 3 Its older values are served, or its copy is struck off.
 func TestSchedule_D15_AWithheldCopyIsNeitherUsedNorGivenUp(t *testing.T) {
-	s, before := newParked(t)
+	s, before := newOffline(t)
 	m := s.st.Members["A"]
 	holder := NewHolder("A", m.Birth, m.Life+1)
 	holder.WithholdJournal()
@@ -149,7 +149,7 @@ func TestSchedule_D15_AWithheldCopyIsNeitherUsedNorGivenUp(t *testing.T) {
 	s.lead(time.Hour, withholding)
 	require.Zero(t, s.st.Role(0, withholding).Values)
 	require.True(t, s.st.WaitsFor("A", 1))
-	require.True(t, s.st.canPark(), "it is not taken for a process of 0.15.0")
+	require.True(t, s.st.canTakeOffline(), "it is not taken for a process of 0.15.0")
 	isA := func(c Candidate) bool { return c.Node == "A" }
 	require.False(t, slices.ContainsFunc(s.st.Candidates(0), isA), "no command waits for it to become a backup")
 
