@@ -122,7 +122,7 @@ func TestAdviceAcrossAPartition(t *testing.T) {
 	lab.CutBoth(2, 0)
 	lab.CutBoth(2, 1)
 	in.awaitAdvice(2, "n3 is cut off from the majority", harmful...)
-	in.awaitAdvice(2, "wait for n1, n2", harmful...)
+	in.awaitAdvice(2, "n3 reaches no copy of the durable values", harmful...)
 	in.awaitAdvice(0, "n3 does not reply", harmful...)
 
 	t.Log("a partition of the last two nodes is none to drain")

@@ -10,8 +10,8 @@ import (
 // A step that helps a whole cluster can cost values or the majority during an outage. The functions of this file decide whether
 // a finding may advise such a step.
 
-// runs reports whether the process of a member replies, at least to some node.
-func runs(o *api.Overview, m *api.Member) bool { return !silent(m) || seenByOthers(o, m) }
+// isLost reports whether a member replies to no node.
+func isLost(o *api.Overview, m *api.Member) bool { return silent(m) && !seenByOthers(o, m) }
 
 func lacksSession(m *api.Member) bool {
 	return m.State == api.StateStarting || m.State == api.StateNoSession
@@ -20,7 +20,7 @@ func lacksSession(m *api.Member) bool {
 // absentBesides returns the ids of the other members that do not run, or do not serve.
 func absentBesides(o *api.Overview, ids ...string) (absent []string) {
 	for i := range o.Nodes {
-		if m := &o.Nodes[i]; !slices.Contains(ids, m.ID) && !m.Forgotten && (!runs(o, m) || lacksSession(m)) {
+		if m := &o.Nodes[i]; !slices.Contains(ids, m.ID) && !m.Forgotten && (isLost(o, m) || lacksSession(m)) {
 			absent = append(absent, m.ID)
 		}
 	}
@@ -44,8 +44,18 @@ func mayDrain(o *api.Overview, m *api.Member) bool {
 // mayForget reports whether the cluster surely needs nothing of a node that is down. A node without a session may have come
 // back with an empty disk, so its copies do not count yet.
 func mayForget(o *api.Overview, m *api.Member) bool {
-	mayLackValues := func(other api.Member) bool { return lacksSession(&other) }
-	return m.OnlyCopies == 0 && o.NoLeader == "" && !slices.ContainsFunc(o.Nodes, mayLackValues)
+	lead := 0 // of the voters that reply; for a moment, a node still knows a leader that is dead
+	for i := range o.Nodes {
+		switch other := &o.Nodes[i]; {
+		case lacksSession(other):
+			return false
+		case other.Votes && isLost(o, other):
+			lead--
+		case other.Votes:
+			lead++
+		}
+	}
+	return m.OnlyCopies == 0 && o.NoLeader == "" && lead > 0
 }
 
 // mayAdviseRestart wraps a check whose findings may advise to restart a node. While other nodes are absent, it adds a warning.

@@ -36,9 +36,25 @@ func TestAdviceInAnOutage(t *testing.T) {
 			func(c *cluster) { c.lose(refused, n3); c.restart(n2, false) },
 			[]string{"n2 is starting"}, []string{"partitioned", "slow", "drain", "forget"},
 		},
-		"a young node with a session": {
+		"a young node without its links": {
 			func(c *cluster) { c.restart(n2, true) },
+			[]string{"n2 is starting", "no link to n1 and n3 yet"}, []string{"partitioned", "slow", "drain"},
+		},
+		"a young node that serves": {
+			func(c *cluster) { c.restart(n2, true); c.links(api.Link{RoundTripUS: 90_000, Lost: 0.8}, n2, n1, n3) },
 			nil, []string{"n2"},
+		},
+		"a node that has not entered the cluster yet": {
+			func(c *cluster) { c.lose("n2: this node is starting", n2) },
+			[]string{"n2 is starting"}, []string{"hangs", "restart it"},
+		},
+		"a node that is cut off": {
+			func(c *cluster) { c.withCarts().lose("timeout", n2, n3); c.Leader, c.NoLeader = "", "no majority" },
+			[]string{"n1 reaches no copy of the durable values of 4 shards", "Do not run"}, []string{"wait for", "no backup"},
+		},
+		"a dead majority, before its leader is missed": {
+			func(c *cluster) { c.lose(refused, n2, n3) },
+			[]string{"n2 is down"}, []string{"forget"},
 		},
 		"a dead node whose values have other copies": {
 			func(c *cluster) { c.withCarts().lose(refused, n3) },

@@ -98,9 +98,11 @@ func slowNode(o *api.Overview, m *api.Member) findings {
 		f.Detail = fmt.Sprintf("One in 20 round trips with it takes %s or more, as when packets are lost.", micros(resentUS))
 		f.Cure = "Look for dropped packets on its machine (`ip -s link`), and on the network path to it."
 	}
-	isOK := func(other api.Member) bool { return other.State == api.StateOK }
-	if m.Shards > 0 && mayDrain(o, m) && slices.ContainsFunc(o.Nodes, isOK) {
-		f.Detail += fmt.Sprintf(" Requests for its %d shards are slow through every node.", m.Shards)
+	if m.Shards == 0 || !slices.ContainsFunc(o.Nodes, func(other api.Member) bool { return other.State == api.StateOK }) {
+		return findings{f}
+	}
+	f.Detail += fmt.Sprintf(" Requests for its %d shards are slow through every node.", m.Shards)
+	if mayDrain(o, m) {
 		f.Cure += " Meanwhile, move its shards to the others."
 		f.Command = "leasectl drain " + quote(m.ID)
 	}
@@ -128,9 +130,8 @@ func slowNetwork(o *api.Overview) findings {
 
 // partitions finds nodes that run, but do not reach each other.
 func partitions(o *api.Overview) findings {
-	isUp := func(m *api.Member) bool { return m.Report != nil || seenByOthers(o, m) }
 	return eachPair(o, func(a, b *api.Member) findings {
-		if !link(a, b).Broken && !link(b, a).Broken || !isUp(a) || !isUp(b) {
+		if !link(a, b).Broken && !link(b, a).Broken || !isUp(o, a) || !isUp(o, b) {
 			return nil
 		}
 		f := api.Finding{
@@ -152,6 +153,9 @@ func partitions(o *api.Overview) findings {
 		return findings{f}
 	})
 }
+
+// isUp reports whether the process of a member replies, at least to some node.
+func isUp(o *api.Overview, m *api.Member) bool { return m.Report != nil || seenByOthers(o, m) }
 
 // seenByOthers reports whether some node has lost its link to m, while another has lost no probe.
 func seenByOthers(o *api.Overview, m *api.Member) bool {

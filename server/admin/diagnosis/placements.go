@@ -15,7 +15,9 @@ import (
 func lostCopies(o *api.Overview, p api.Placement) []string {
 	lost := slices.Clone(p.Nodes)
 	for i := range o.Nodes {
-		if m := &o.Nodes[i]; runs(o, m) && !hasDamagedJournal(m) {
+		m := &o.Nodes[i]
+		renewsSession := m.State == api.StateUnreachable && m.Alive != nil && *m.Alive
+		if (!isLost(o, m) || renewsSession) && !hasDamagedJournal(m) {
 			lost = slices.DeleteFunc(lost, func(id string) bool { return id == m.ID })
 		}
 	}
@@ -43,6 +45,12 @@ func awaited(o *api.Overview, p api.Placement) []string {
 	return nil
 }
 
+// mayBeCutOff reports whether the requested node has no leader, and cannot tell whether some other nodes are down. If they run, they
+// may have a majority, and serve all durable keys.
+func mayBeCutOff(o *api.Overview) bool {
+	return o.NoLeader != "" && slices.ContainsFunc(o.Nodes, func(m api.Member) bool { return isLost(o, &m) && !portClosed(&m) })
+}
+
 func durableWait(o *api.Overview) findings {
 	var shards int64
 	var nodes []string
@@ -60,14 +68,20 @@ func durableWait(o *api.Overview) findings {
 	if slices.ContainsFunc(reporting(o), hasDamagedJournal) {
 		cure = "Start those of them that are down on their data directories. The others run, but have a damaged journal: see their findings."
 	}
-	return findings{{
+	names := strings.Join(slices.Compact(nodes), ", ")
+	f := api.Finding{
 		Severity: api.Critical,
-		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(slices.Compact(nodes), ", ")),
+		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, names),
 		Detail: "Their values are only on the disks of these nodes, so their requests fail. " +
 			"If a majority of the voters runs, the other keys of these shards are served, at the latest a minute after the failure.",
 		Cure:    cure,
 		Command: "leasectl durable",
-	}}
+	}
+	if mayBeCutOff(o) {
+		f.Problem = fmt.Sprintf("%s reaches no copy of the durable values of %d shards", o.Node, shards)
+		f.Detail = fmt.Sprintf("When it last had a leader, they were only on %s. If those nodes run and have a majority, they serve the values.", names)
+	}
+	return findings{f}
 }
 
 // missingBackups finds the shards with a single copy. It is silent for a single node, which can have no backup.
@@ -78,7 +92,7 @@ func missingBackups(o *api.Overview) findings {
 			shards += p.Shards
 		}
 	}
-	if shards == 0 || len(o.Nodes) < 2 {
+	if shards == 0 || len(o.Nodes) < 2 || mayBeCutOff(o) {
 		return nil
 	}
 	return findings{{

@@ -74,7 +74,7 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		state += " for " + render.Millis(i.ClosedForMS)
 	}
 	reader := cmp.Or(readerAnswers[i.Answer], i.Answer)
-	if i.Durable {
+	if i.Durable && i.Answer != api.AnswerDurable {
 		reader = "plain commands see the value; a reader with leases would load from the database and not fill"
 	}
 	pairs := []string{
