@@ -92,8 +92,22 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 	return n
 }
 
+// testFiles opens the disk of a node, which takes some time.
+type testFiles struct {
+	of       *node
+	openTime time.Duration
+}
+
+func (f testFiles) Memory() int64 { return 0 }
+func (f testFiles) Discard()      { f.of.disk.remove() }
+
+func (f testFiles) Open() (Disk, error) {
+	time.Sleep(f.openTime)
+	return f.of.disk, nil
+}
+
 func (n *node) begin() {
-	n.UseJournal(Files{Open: func() (Disk, error) { return n.disk, nil }, Remove: n.disk.remove})
+	n.UseJournal(testFiles{of: n})
 	n.Declare(n.number, testTTL, carts)
 }
 

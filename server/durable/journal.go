@@ -71,14 +71,17 @@ func (j *journal) isStuck() bool {
 	return j.failure.Load() != nil || j.busy.Load() > 1+limit
 }
 
-// Files are those of a journal. Its goroutine calls the functions.
-type Files struct {
-	Memory int64                // of an open Disk
-	Open   func() (Disk, error) // is repeated until it succeeds
-	Remove func()               // follows Close when the last prefix is removed; the next Open must begin empty
+// Files opens and removes the files of a journal. The journal's goroutine calls its methods.
+type Files interface {
+	// Memory returns how much an open Disk takes.
+	Memory() int64
+	// Open is repeated until it succeeds.
+	Open() (Disk, error)
+	// Discard removes the files of a closed Disk, when the last prefix has been removed. The next Open must begin empty.
+	Discard()
 }
 
-// UseJournal precedes the first declaration of a prefix, and has no effect later.
+// UseJournal starts the goroutine that writes the journal. Call it before the first declaration of a prefix. Later calls do nothing.
 func (d *Store) UseJournal(files Files) {
 	if d.isStopped() || d.journal.used.Swap(true) {
 		return
@@ -160,7 +163,7 @@ func (d *Store) keepJournal(files Files) {
 	j := &d.journal
 	defer close(j.closed)
 	for d.writeJournal(files) {
-		files.Remove()
+		files.Discard()
 		d.room.forDisk.Store(0)
 		for j.idle.Load() {
 			select {
@@ -177,7 +180,7 @@ func (d *Store) keepJournal(files Files) {
 // a failed one.
 func (d *Store) writeJournal(files Files) (isIdle bool) {
 	j := &d.journal
-	d.room.forDisk.Store(files.Memory)
+	d.room.forDisk.Store(files.Memory())
 	signal(d.room.grown)
 	disk, isOpen := d.openJournal(files)
 	if !isOpen {

@@ -253,10 +253,7 @@ func TestOpeningIsNoHang(t *testing.T) {
 	for takes, want := range map[time.Duration]string{12 * time.Second: "left", time.Minute: "failed"} {
 		withNodes(t, func(t *testing.T, a, _, _ *node) {
 			next := a.afterCrash()
-			next.UseJournal(Files{Open: func() (Disk, error) {
-				time.Sleep(takes)
-				return next.disk, nil
-			}})
+			next.UseJournal(testFiles{of: next, openTime: takes})
 			next.Declare(next.number, testTTL, carts)
 			next.own(2, 10, none, none)
 			stored := next.set("cart:1", "x")

@@ -14,4 +14,5 @@
 //	ports.go              the servers for clients and administrators
 //	keeper.go, member.go  the data directory and membership in the cluster
 //	warm.go               saving and loading values for a warm restart
+//	load_durable.go       the checks before durable values are loaded; package journaldir has their journal
 package node

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/journaldir"
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard"
@@ -20,16 +21,16 @@ const durableName = "durable"
 // backupHost adapts a server to consensus.Backups.
 type backupHost struct {
 	server.Backups
-	useJournal func(isNew bool)
-	path       string
-	log        *slog.Logger
+	journal *journaldir.Dir
+	path    string
+	log     *slog.Logger
 
 	newest  atomic.Pointer[shard.Prefixes]
 	writing sync.Mutex
 }
 
 func (m *member) newBackupHost() *backupHost {
-	h := &backupHost{Backups: m.srv.Host().Backups(), useJournal: m.useJournal, path: filepath.Join(m.dir, durableName), log: m.log}
+	h := &backupHost{Backups: m.srv.Host().Backups(), journal: m.journal, path: filepath.Join(m.dir, durableName), log: m.log}
 	if text, err := os.ReadFile(h.path); err == nil {
 		h.Expect(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }))
 	}
@@ -38,7 +39,7 @@ func (m *member) newBackupHost() *backupHost {
 
 func (h *backupHost) Declare(s shard.Session, ttl time.Duration, d shard.Declaration) {
 	if len(d.Prefixes) > 0 {
-		h.useJournal(true)
+		h.journal.Use()
 	}
 	h.Backups.Declare(s, ttl, d)
 	h.newest.Store(&d.Prefixes)

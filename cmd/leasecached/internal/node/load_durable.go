@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/journaldir"
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
 )
@@ -16,16 +17,27 @@ import (
 // checkDurableFiles fails a start that would throw intact durable values away. It comes before anything is loaded or deleted.
 // ifCopied is the setting --copied-durable-values.
 func (m *member) checkDurableFiles(ifCopied string) error {
-	if err := m.checkDurableFile(warmfile.DurableName, ifCopied, (*savedFile).Remove); err != nil {
+	head, err := m.readSavedHead()
+	path := filepath.Join(m.dir, warmfile.DurableName)
+	drop := func() error { return errors.Join(os.Remove(path), atomicfile.SyncDir(m.dir)) }
+	if err := m.checkDurableFile(path, head, err, ifCopied, drop); err != nil {
 		return err
 	}
-	return m.checkDurableFile(headName, ifCopied, func(*savedFile) error { return m.removeJournal() })
+	head, err = m.journal.Head()
+	return m.checkDurableFile(m.journal.HeadPath(), head, err, ifCopied, m.journal.Remove)
 }
 
-// checkDurableFile calls drop for a copy that is not to be loaded.
-func (m *member) checkDurableFile(name, ifCopied string, drop func(*savedFile) error) error {
-	path := filepath.Join(m.dir, name)
-	file, err := m.openFile(name)
+// readSavedHead describes the durable values that 0.15.0 has saved, which are stored data.
+func (m *member) readSavedHead() (journaldir.Head, error) {
+	file, err := m.openFile(warmfile.DurableName)
+	if err != nil {
+		return journaldir.Head{}, err
+	}
+	return journaldir.Head{Mark: file.head.Mark, At: file.head.At, IsCopy: file.IsCopy}, file.Close()
+}
+
+// checkDurableFile judges a file by its head, or by the error of reading that. It calls drop for a copy that is not to be loaded.
+func (m *member) checkDurableFile(path string, head journaldir.Head, err error, ifCopied string, drop func() error) error {
 	denied, isOfSystem := errors.AsType[*fs.PathError](err)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -38,11 +50,10 @@ func (m *member) checkDurableFile(name, ifCopied string, drop func(*savedFile) e
 	case err != nil:
 		return nil // it is damaged, which loadDurableValues reports
 	}
-	defer file.Close()
-	if !file.IsCopy {
+	if !head.IsCopy {
 		return nil
 	}
-	if err := m.decideOnCopy(file, ifCopied, drop); err != nil {
+	if err := m.decideOnCopy(head, ifCopied, drop); err != nil {
 		return fmt.Errorf("%s is a copy: %w", path, err)
 	}
 	return nil
@@ -52,18 +63,18 @@ func (m *member) checkDurableFile(name, ifCopied string, drop func(*savedFile) e
 // log is a copy too:
 //
 //	1 A node stops, and its directory is copied. 2 It starts, and a session is deleted. 3 The copy is restored, and has the session.
-func (m *member) decideOnCopy(file *savedFile, setting string, drop func(*savedFile) error) error {
+func (m *member) decideOnCopy(head journaldir.Head, setting string, drop func() error) error {
 	switch setting {
 	case "load":
-		if err := m.CheckMark(file.head.Mark); err != nil {
+		if err := m.CheckMark(head.Mark); err != nil {
 			err = fmt.Errorf("cannot load its values, because %w: move the whole directory, or set --copied-durable-values=drop", err)
 			return config.UsageError{Err: err}
 		}
-		m.log.Warn("loading a copy of the durable values; remove --copied-durable-values once this node is ready", "saved_at", file.head.At)
+		m.log.Warn("loading a copy of the durable values; remove --copied-durable-values once this node is ready", "saved_at", head.At)
 		return nil
 	case "drop":
-		m.log.Warn("dropping a copy of the durable values, as --copied-durable-values asks", "saved_at", file.head.At)
-		return drop(file)
+		m.log.Warn("dropping a copy of the durable values, as --copied-durable-values asks", "saved_at", head.At)
+		return drop()
 	}
 	alone, err := m.WasAlone()
 	if err != nil {
@@ -73,11 +84,11 @@ func (m *member) decideOnCopy(file *savedFile, setting string, drop func(*savedF
 		err := fmt.Errorf("its node last started or saved it at %s. "+
 			"If the directory has only moved, and no node has run on it since then, start once with --copied-durable-values=load. "+
 			"If it is a backup, which would revive ended sessions, start once with --copied-durable-values=drop",
-			file.head.At.Format(time.RFC3339))
+			head.At.Format(time.RFC3339))
 		return config.UsageError{Err: err}
 	}
 	m.log.Error("cannot use the durable values on the disk; those without a backup are lost", "error", errCopy)
-	return drop(file)
+	return drop()
 }
 
 // loadDurableValues reads the journal, or makes one from the file of 0.15.0. That file is the newer of the two, because this
@@ -95,12 +106,12 @@ func (m *member) loadDurableValues() error {
 		m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
 		_ = os.Remove(filepath.Join(m.dir, warmfile.DurableName)) // the next start would only log it again
 	}
-	return m.loadJournal()
+	return m.journal.Load()
 }
 
 // convert moves the saved durable values into a new journal. It ignores --warm-restart, because they can miss no invalidation.
 func (m *member) convert(file *savedFile) error {
-	store := m.durableStore()
+	store := m.srv.Host().Backups().Store()
 	shards, err := store.Load(file.Read, max(0, time.Since(file.head.At)))
 	if err != nil {
 		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup",
@@ -109,12 +120,12 @@ func (m *member) convert(file *savedFile) error {
 	own, _ := m.Journal()
 	own.Saved, own.SavedShards = file.head.Mark.Session, shards
 	m.Claim(own)
-	m.useJournal(true)
+	m.journal.Use()
 	if err = errors.Join(m.Resume(file.head.Mark), store.Sync()); err == nil {
 		err = errors.Join(os.Remove(filepath.Join(m.dir, warmfile.DurableName)), atomicfile.SyncDir(m.dir))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot move the saved durable values into %s: %w", m.journalDir(), err)
+		return fmt.Errorf("cannot move the saved durable values into %s: %w", m.journal.Path(), err)
 	}
 	m.log.Info("loaded the durable values", "shards", shards)
 	return nil

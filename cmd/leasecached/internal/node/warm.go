@@ -31,8 +31,6 @@ type warmHead struct {
 
 	// GuardedFirst means that the guarded values are apart from the others; see owner.Owner.Save. The values of 0.15.0 load whole.
 	GuardedFirst bool `json:",omitempty"`
-
-	Journal consensus.Journal `json:",omitzero"` // only in the head of the journal
 }
 
 // warnLargeItems warns if values may be too large to leave memory.
@@ -41,6 +39,8 @@ func (c *Command) warnLargeItems() {
 		c.log.Warn("--max-item-size allows values above 2 MiB, which are kept in memory only: they skip the disk tier, and are lost in moves and restarts")
 	}
 }
+
+var errLeaves = errors.New("this node leaves the cluster, so the durable values that no other node has are lost")
 
 // saveValues saves the values at a clean stop, if no other node takes the shards.
 func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
@@ -51,7 +51,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	head := warmHead{Mark: mark, ServedUntil: m.servedUntil, GuardedFirst: true}
 	hasDurable := false
 	if store := values.Durable(); store != nil {
-		defer m.closeJournal(ctx, store)
+		defer m.journal.Close(ctx)
 		hasDurable = len(store.Declared().Prefixes) > 0
 		if !ok && m.HasLastCopies() && store.Usage().Used > 0 {
 			m.unsaved = errLeaves
