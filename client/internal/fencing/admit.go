@@ -84,14 +84,9 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = max(limit, min(time.Until(deadline), slowestLogin))
 	}
-	if known := f.installed.last.Load(); !known.installed(cluster) {
-		select {
-		case <-f.ask(ctx, cluster, known, limit):
-		case <-time.After(2 * limit): // the checker ignores its context
-			return fmt.Errorf("%w %s: %w", ErrNoFence, cluster.ID, context.DeadlineExceeded)
-		case <-ctx.Done():
-			return fmt.Errorf("%w %s: %w", ErrNoFence, cluster.ID, ctx.Err())
-		}
+	known := f.installed.last.Load()
+	if !known.installed(cluster) && !f.askInstalled(ctx, cluster, known, limit).endsWithin(ctx, 2*limit) { // it may ignore its context
+		return fmt.Errorf("%w %s: %w", ErrNoFence, cluster.ID, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
 	if err := f.checkFence(ctx, cluster, true); err != nil {
 		return err

@@ -1,6 +1,7 @@
 // Package fencing has all that a client does with its Fencer. It checks that the fence is installed (installed.go) and belongs to
-// the cluster's database (identity.go), and finds the sign of that database's history (history.go). One timer repeats all three
-// (timer.go). It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go), in one queue, and reports them
+// the cluster's database (identity.go), and finds the sign of that database's history (history.go). Each of these checks is a
+// question (question.go), and one timer repeats all three (timer.go).
+// It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go), in one queue, and reports them
 // to the nodes.
 //
 // A fence outlives the caller that needs it, and is reported at once. Otherwise fences feed themselves:
@@ -79,13 +80,15 @@ type Fences struct {
 // New returns the fences of a client.
 func New(config Config) *Fences {
 	f := &Fences{
-		config: config, ownership: ownership{turn: make(chan struct{}, 1)}, sweeper: sweeperOf(config.Fencer),
+		config: config, sweeper: sweeperOf(config.Fencer),
 		places: make(chan struct{}, singlesAtOnce), last: make(map[target]*job),
 	}
 	f.checker, _ = config.Fencer.(checker)
 	if !config.IgnoreFailovers {
 		f.history.historian, _ = config.Fencer.(historian)
 	}
+	f.history.patient.grace = probeGrace
+	f.history.short.grace = probeGrace
 	f.history.log = loglimit.NewKeyed(failoversInLog, failoversInLog)
 	f.onlySingly.Store(f.sweeper == nil)
 	return f

@@ -10,7 +10,6 @@ import (
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
-	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // A database that loses commits begins another history. Each read names the sign of that history, and the nodes serve no value
@@ -51,13 +50,14 @@ type history struct {
 	newest    atomic.Pointer[probe]
 	log       *loglimit.Keyed
 
-	mu             sync.Mutex
-	patient, short *probe        // those under way, or nil
-	patientLimit   time.Duration // 0 is firstPatientLimit
-	answered       time.Time     // when the newest probe with an answer began
-	pause          time.Duration // between two probes, if that is more than a tick
-	failingSince   time.Time     // zero if the last probe had an answer
-	failures       loglimit.Limiter
+	patient, short question
+
+	mu           sync.Mutex
+	patientLimit time.Duration // 0 is firstPatientLimit
+	answered     time.Time     // when the newest probe with an answer began
+	pause        time.Duration // between two probes, if that is more than a tick
+	failingSince time.Time     // zero if the last probe had an answer
+	failures     loglimit.Limiter
 }
 
 // probe is one question for the sign. It does not change after its start.
@@ -66,8 +66,8 @@ type probe struct {
 	pause   time.Duration // see history
 	awaited bool          // the probe before is too old, so reads wait for this one
 	first   bool          // no read can have gone on without a sign before it
-	cancel  context.CancelFunc
-	done    chan struct{} // nil if it asks nothing
+
+	*attempt // nil if it asks nothing
 }
 
 func (p *probe) isReliedOn(now time.Time) bool {
@@ -84,15 +84,10 @@ func (f *Fences) awaitedProbe(ctx context.Context, now time.Time) *probe {
 	if !p.isReliedOn(now) {
 		p = f.beginProbe(ctx, p)
 	}
-	if !p.awaited || now.Sub(p.began) >= probePatience {
+	if !p.awaited || now.Sub(p.began) >= probePatience || p.hasEnded() {
 		return nil
 	}
-	select {
-	case <-p.done:
-		return nil
-	default:
-		return p
-	}
+	return p
 }
 
 // await waits for a probe, which may be nil. It leaves half of the time until a reply is due. After an error, the read must not
@@ -110,20 +105,6 @@ func (p *probe) await(ctx context.Context, due time.Time) error {
 		return errFenceSlow
 	}
 	return ctx.Err()
-}
-
-func (p *probe) endsWithin(ctx context.Context, limit time.Duration) bool {
-	select {
-	case <-p.done:
-	case <-ctx.Done():
-	case <-time.After(limit):
-	}
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
 }
 
 // awaitAnswer follows another answer of the database. After a slow login, the probe for which reads wait gets its patience anew.
@@ -150,22 +131,16 @@ func (f *Fences) beginProbe(ctx context.Context, before *probe) *probe {
 	}
 	p := &probe{began: time.Now(), pause: h.pause, first: before == nil}
 	defer h.newest.Store(p)
-	slot, limit := &h.patient, max(h.patientLimit, firstPatientLimit)
-	if h.patient != nil {
-		slot, limit = &h.short, shortLimit
+	q, limit := &h.patient, max(h.patientLimit, firstPatientLimit)
+	if h.patient.underWay() != nil {
+		q, limit = &h.short, shortLimit
 	}
-	if *slot != nil { // the Fencer ignores its context
-		return p
-	}
-	p.awaited = h.pause == 0 && !before.isReliedOn(p.began)
-	p.done = make(chan struct{})
-	limited, cancel := context.WithTimeout(context.Background(), limit)
-	p.cancel = cancel
-	if f.config.Router.Go(func() { f.runProbe(limited, ctx, p) }) {
-		*slot = p
-	} else {
-		cancel()
-		close(p.done)
+	a, isNew := q.begin(f.config.Router, probeContext{context.Background(), ctx}, limit, func(limited context.Context, a *attempt) {
+		f.runProbe(limited, ctx, p, a)
+	})
+	if isNew { // otherwise the Fencer ignores its context
+		p.attempt = a
+		p.awaited = h.pause == 0 && !before.isReliedOn(p.began)
 	}
 	return p
 }
@@ -185,13 +160,8 @@ func (c probeContext) Value(key any) any {
 }
 
 // runProbe asks until limited ends. Its second attempt gets past a dead connection.
-func (f *Fences) runProbe(limited, reader context.Context, p *probe) {
-	defer p.cancel()
-	defer context.AfterFunc(f.config.Router.Context(), func() {
-		_ = nap.Sleep(limited, probeGrace)
-		p.cancel()
-	})()
-	ctx := scope.WithoutWaiting(probeContext{limited, reader})
+func (f *Fences) runProbe(limited, reader context.Context, p *probe, a *attempt) {
+	ctx := scope.WithoutWaiting(limited)
 	sign, err := f.history.historian.History(ctx)
 	if err != nil && limited.Err() == nil {
 		scope.Of(ctx).AwaitCleanup()
@@ -202,8 +172,10 @@ func (f *Fences) runProbe(limited, reader context.Context, p *probe) {
 	h := &f.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	defer close(p.done)
-	h.end(p, limited.Err() == context.DeadlineExceeded)
+	defer a.end() // reads do not wait for the cleanup
+	if a.of == &h.patient && limited.Err() == context.DeadlineExceeded {
+		h.patientLimit = min(2*max(h.patientLimit, firstPatientLimit), slowestLogin)
+	}
 	switch {
 	case p.began.Before(h.answered): // its answer may come from the former primary
 	case err != nil:
@@ -214,25 +186,14 @@ func (f *Fences) runProbe(limited, reader context.Context, p *probe) {
 	}
 }
 
-// end frees the place of a probe.
-func (h *history) end(p *probe, timedOut bool) {
-	if p == h.short {
-		h.short = nil
-		return
-	}
-	h.patient = nil
-	if timedOut {
-		h.patientLimit = min(2*max(h.patientLimit, firstPatientLimit), slowestLogin)
-	}
-}
-
 // noteAnswer sets the time of the next probe. Only a server that has never told a sign, and says that it has none, is asked more rarely.
 func (h *history) noteAnswer(p *probe, sign uint64) {
 	h.answered = p.began
 	h.failingSince = time.Time{}
 	h.patientLimit = 0
-	if h.patient != nil && h.patient.began.Before(p.began) {
-		h.patient.cancel()
+	older := h.patient.underWay()
+	if older != nil && older.began.Before(p.began) {
+		older.cancel()
 	}
 	pause := time.Duration(0)
 	if sign == 0 && h.sign.Load() == 0 {

@@ -33,11 +33,16 @@ type instanceIdentifier interface {
 
 // ownership remembers whose values the cluster has.
 type ownership struct {
+	question
 	confirmed atomic.Pointer[confirmation] // nil unless the cluster caches this client's database
-	turn      chan struct{}                // holds a token while a goroutine asks, and guards the rest
-	err       error                        // what it found
-	at        time.Time                    // when
-	owned     confirmation                 // the last one with identities
+	refused   atomic.Pointer[refusal]      // nil unless the last comparison has found another database
+	owned     confirmation                 // the last one with identities; only for the running attempt
+}
+
+// refusal says that the cluster caches another database.
+type refusal struct {
+	err error
+	at  time.Time
 }
 
 // confirmation says that a cluster caches the client's database. It holds for one sign, because a new sign may be that of another database.
@@ -59,65 +64,57 @@ func (f *Fences) confirmation() *confirmation {
 // checkDatabase returns the sign that a read may name, or ErrOtherDatabase if the cluster caches another database. The first client
 // stores its identity. If the cache loses that, or the answer is unknown, the client goes on.
 func (f *Fences) checkDatabase(ctx context.Context, cluster conn.Cluster) (sign uint64, _ error) {
-	if known := f.confirmation(); known != nil && known.cluster == cluster {
-		return known.sign, nil
-	}
 	s := &f.ownership
-	select {
-	case s.turn <- struct{}{}:
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-	defer func() { <-s.turn }()
-	if known := f.confirmation(); known != nil && known.cluster == cluster {
-		return known.sign, nil
-	}
-	if s.err != nil && time.Since(s.at) < checkEvery {
-		return 0, s.err
-	}
-	return f.confirmDatabase(ctx, cluster)
-}
-
-// checkDatabaseAgain replaces a confirmation, unless another goroutine does. The cache may have evicted the identity, and taken another.
-func (f *Fences) checkDatabaseAgain(reader context.Context, known *confirmation) {
-	s := &f.ownership
-	select {
-	case s.turn <- struct{}{}:
-	default:
-		return
-	}
-	defer func() { <-s.turn }()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(reader))
-	defer cancel()
-	defer context.AfterFunc(f.config.Router.Context(), cancel)()
-	if s.confirmed.Load() == known {
-		_, _ = f.confirmDatabase(ctx, known.cluster) // the next read gets the error
+	for hasAsked := false; ; {
+		known, refused := s.confirmed.Load(), s.refused.Load()
+		if known != nil && known.cluster == cluster && (hasAsked || known == f.confirmation()) {
+			return known.sign, nil
+		}
+		if refused != nil && (hasAsked || time.Since(refused.at) < checkEvery) {
+			return 0, refused.err
+		}
+		var a *attempt
+		a, hasAsked = f.askOwnership(ctx, cluster) // the attempt of another caller may be for an older sign
+		select {
+		case <-a.done:
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+		if f.config.Router.Context().Err() != nil {
+			return 0, routing.ErrClosed
+		}
 	}
 }
 
-// confirmDatabase compares the identities, and keeps the result. Its caller has the turn.
-func (f *Fences) confirmDatabase(ctx context.Context, cluster conn.Cluster) (sign uint64, _ error) {
+// askOwnership compares the identities in the background, unless that is under way.
+func (f *Fences) askOwnership(ctx context.Context, cluster conn.Cluster) (_ *attempt, isNew bool) {
+	return f.ownership.begin(f.config.Router, ctx, f.config.RequestTimeout, func(ctx context.Context, _ *attempt) {
+		f.confirmDatabase(ctx, cluster)
+	})
+}
+
+// confirmDatabase compares the identities, and keeps the result.
+func (f *Fences) confirmDatabase(ctx context.Context, cluster conn.Cluster) {
 	s := &f.ownership
 	next := &confirmation{cluster: cluster, sign: f.history.sign.Load()}
 	err := f.compareDatabase(ctx, next)
-	if ctx.Err() != nil {
-		return 0, ctx.Err() // the caller has left, which says nothing about the database
+	if f.config.Router.Context().Err() != nil {
+		return // Close has cut the comparison short
 	}
-	before := s.err
-	s.err, s.at = err, time.Now()
+	next.at = time.Now()
 	if err != nil {
+		before := s.refused.Swap(&refusal{err, next.at})
 		s.confirmed.Store(nil)
 		if before == nil {
 			f.config.Warnings.Logger().Error("leasecache: this client reads from the database and bypasses the cache", "error", err)
 		}
-		return 0, err
+		return
 	}
-	next.at = s.at
 	if len(next.identities) >= len(s.owned.identities) {
 		s.owned = *next
 	}
 	s.confirmed.Store(next)
-	return next.sign, nil
+	s.refused.Store(nil)
 }
 
 // identity is a name of the client's database, with the key under which the cluster has it.
@@ -161,8 +158,6 @@ func (f *Fences) recentIdentities(ctx context.Context) []identity {
 // compareDatabase compares the identities of the client's database with those that the cluster has. It stores a missing one
 // only if no other differs: two databases that had one key each would both bypass the cache. It sets the identities of next.
 func (f *Fences) compareDatabase(ctx context.Context, next *confirmation) error {
-	ctx, cancel := context.WithTimeout(ctx, f.config.RequestTimeout)
-	defer cancel()
 	own := f.recentIdentities(ctx)
 	next.identities = own
 	peeks := make([]routing.Item, len(own))

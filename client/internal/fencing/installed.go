@@ -40,16 +40,13 @@ type successorFinder interface {
 	LaterClusters(ctx context.Context, cluster string) ([]string, error)
 }
 
-// installation has what the checker said. One goroutine at a time asks it, and callers wait for that only if they need
-// its answer.
+// installation has what the checker said. Callers wait for the checker only if they need its answer.
 type installation struct {
+	question
 	last  atomic.Pointer[answer]
 	found atomic.Pointer[time.Time] // when the database has last said that the fence is there
 
-	mu     sync.Mutex
-	asking chan struct{} // closed when the answer is in last; nil if no goroutine asks
-
-	// Only for the goroutine that asks.
+	// Only for the running attempt.
 	confirmed string   // the last cluster whose fence was installed
 	later     []string // the clusters of the last warning
 }
@@ -97,7 +94,7 @@ func (f *Fences) checkFence(ctx context.Context, cluster conn.Cluster, read bool
 	switch {
 	case a.installed(cluster) && (!read || a.err == nil && time.Since(a.at) < confirmedFor):
 		if !read && time.Since(a.at) >= confirmEvery { // for reads, the timer asks
-			f.ask(ctx, cluster, a, f.config.RequestTimeout)
+			f.askInstalled(ctx, cluster, a, f.config.RequestTimeout)
 		}
 		return nil
 	case read && a != nil && a.of == cluster && time.Since(a.at) < checkEvery:
@@ -107,10 +104,7 @@ func (f *Fences) checkFence(ctx context.Context, cluster conn.Cluster, read bool
 	if end, ok := ctx.Deadline(); ok && read {
 		limit = min(limit, time.Until(end)/2)
 	}
-	select {
-	case <-f.ask(ctx, cluster, a, f.config.RequestTimeout):
-	case <-time.After(limit):
-	case <-ctx.Done():
+	if !f.askInstalled(ctx, cluster, a, f.config.RequestTimeout).endsWithin(ctx, limit) && ctx.Err() != nil {
 		return ctx.Err()
 	}
 	switch a = f.installed.last.Load(); {
@@ -122,33 +116,15 @@ func (f *Fences) checkFence(ctx context.Context, cluster conn.Cluster, read bool
 	return a.err
 }
 
-// ask asks the database for a newer answer than known, unless that is under way or has happened. The question outlives
-// its caller, so that it gets its answer even if all callers have short deadlines. The channel is closed after the answer.
-func (f *Fences) ask(ctx context.Context, cluster conn.Cluster, known *answer, limit time.Duration) <-chan struct{} {
+// askInstalled asks the database for a newer answer than known, unless that is under way or has happened.
+func (f *Fences) askInstalled(ctx context.Context, cluster conn.Cluster, known *answer, limit time.Duration) *attempt {
 	s := &f.installed
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.asking != nil {
-		return s.asking
-	}
-	done := make(chan struct{})
-	survey := func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
-		defer cancel()
-		defer context.AfterFunc(f.config.Router.Context(), cancel)()
-		next := f.surveyDatabase(ctx, cluster, known)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.last.Store(next)
-		s.asking = nil
-		close(done)
-	}
-	if s.last.Load() == known && f.config.Router.Go(survey) {
-		s.asking = done
-	} else {
-		close(done)
-	}
-	return done
+	a, _ := s.begin(f.config.Router, ctx, limit, func(ctx context.Context, _ *attempt) {
+		if s.last.Load() == known {
+			s.last.Store(f.surveyDatabase(ctx, cluster, known))
+		}
+	})
+	return a
 }
 
 // surveyDatabase returns the answer that follows before. All reads of a new client wait for the first one, so it asks its

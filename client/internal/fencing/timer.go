@@ -62,9 +62,9 @@ func (t *timer) stop() bool {
 // checkAgain repeats the checks of the fence and the identity in the background, if they have at least that age.
 func (f *Fences) checkAgain(ctx context.Context, age time.Duration) {
 	if a := f.installed.last.Load(); a != nil && time.Since(a.at) >= age {
-		f.ask(ctx, a.of, a, f.config.RequestTimeout)
+		f.askInstalled(ctx, a.of, a, f.config.RequestTimeout)
 	}
 	if known := f.ownership.confirmed.Load(); known != nil && time.Since(known.at) >= age {
-		f.config.Router.Go(func() { f.checkDatabaseAgain(ctx, known) })
+		f.askOwnership(ctx, known.cluster) // the cache may have evicted the identity, and taken another
 	}
 }
