@@ -198,7 +198,8 @@ func (e *InvalidateError) Error() string {
 	var example string
 	var cause error
 	for key, err := range e.Failed {
-		if example, cause = key, err; errors.Is(err, errNotRemembered) {
+		example, cause = key, err
+		if errors.Is(err, errNotRemembered) {
 			break
 		}
 	}

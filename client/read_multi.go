@@ -161,7 +161,8 @@ func (m *multi) serveWholeHits() {
 		r, v := shared[0], &m.o.typed.Results[place].Value
 		r.key, r.place = m.keys[place], place
 		r.reply = LeaseResult{Status: Hit, Value: v.Data, Flags: v.Flags}
-		if m.judge(shared); r.verdict.Cause == "" {
+		m.judge(shared)
+		if r.verdict.Cause == "" {
 			m.decideOne(r)
 			m.done(r)
 		} else {

@@ -69,7 +69,8 @@ func (p *readPath) waitRead(ctx context.Context, key string, o LeaseOptions, fla
 		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && nap.Sleep(ctx, rest) != nil {
 			return LeaseResult{}, ctx.Err()
 		}
-		if o.Wait = time.Until(end); o.Wait <= 0 {
+		o.Wait = time.Until(end)
+		if o.Wait <= 0 {
 			return res, nil
 		}
 	}

@@ -358,7 +358,8 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 			r.load, r.alone = nil, true
 		default:
 			k.give(r, out)
-			if served++; r != l.owner {
+			served++
+			if r != l.owner {
 				s.path.stats.shared.Add(1)
 			}
 		}

@@ -166,7 +166,8 @@ func (w *writePath) repeatPending(s *pendingSet) {
 func (s *pendingSet) staysBusy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy = len(s.entries) > 0; !s.busy {
+	s.busy = len(s.entries) > 0
+	if !s.busy {
 		s.entries = nil
 	}
 	return s.busy
@@ -198,7 +199,8 @@ func (s *pendingSet) some() (targets []target, entries []pendingEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t, e := range s.entries {
-		if targets, entries = append(targets, t), append(entries, e); len(targets) == s.batch {
+		targets, entries = append(targets, t), append(entries, e)
+		if len(targets) == s.batch {
 			break
 		}
 	}

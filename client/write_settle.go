@@ -86,7 +86,8 @@ type openIntents struct {
 }
 
 func (o *openIntents) add(name string, err error) {
-	if o.count++; o.count == 1 {
+	o.count++
+	if o.count == 1 {
 		o.example, o.err = warning.WithoutID(name), err
 	}
 }

@@ -39,7 +39,8 @@ import (
 // belongs to another cluster, if it rejects the password, and when ctx ends.
 func AllowWithoutCache(report *WithoutCache) UpdateOption {
 	return func(o *updateOptions) {
-		if o.without = report; report == nil {
+		o.without = report
+		if report == nil {
 			o.without = new(WithoutCache) // a new one for each call, because calls may share the option
 		}
 	}

@@ -91,7 +91,8 @@ func (l PrefixFloors) limit(root string) PrefixFloors {
 		if int(p.Root) != len(root) {
 			continue
 		}
-		if count++; previous != nil {
+		count++
+		if previous != nil {
 			common := commonLength(previous.Prefix, p.Prefix)
 			merged := PrefixFloor{p.Prefix[:common], max(previous.Floor, p.Floor), p.Root}
 			best.prefer(merged)

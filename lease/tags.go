@@ -119,7 +119,8 @@ func (g *TagTable) SweepDue() float64 {
 // a new set, so that the next sweep begins.
 func (g *TagTable) Bump(tag []byte) (began bool) {
 	sets := g.sets.Load()
-	if began = sets.newer.slots == nil || sets.newer.len.Load() == int64(g.limit); began {
+	began = sets.newer.slots == nil || sets.newer.len.Load() == int64(g.limit)
+	if began {
 		sets = g.begin(sets)
 	}
 	number := g.last.Load() + 1

@@ -93,7 +93,8 @@ func decodeLoosely(scratch *[maxDecoded]byte, text []byte) ([]byte, bool) {
 			pads++
 		}
 		block = block<<6 | uint32(v)
-		if have++; have < 4 {
+		have++
+		if have < 4 {
 			continue
 		}
 		key = append(key, byte(block>>16), byte(block>>8), byte(block))

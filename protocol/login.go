@@ -33,7 +33,8 @@ func (l *Login) Want() int {
 // consumes the line of a set before the data block has arrived.
 func (l *Login) Next(buf []byte) (n int, st Status) {
 	if l.need == 0 {
-		if n, st = l.line(buf); l.need == 0 {
+		n, st = l.line(buf)
+		if l.need == 0 {
 			return n, st
 		}
 		buf = buf[n:]
@@ -50,7 +51,8 @@ func (l *Login) Next(buf []byte) (n int, st Status) {
 		return n, l.bad("bad command line termination")
 	}
 	var found bool
-	if l.User, l.Password, found = bytes.Cut(pair, blank); !found {
+	l.User, l.Password, found = bytes.Cut(pair, blank)
+	if !found {
 		return n, l.bad("bad authentication token format")
 	}
 	return n, Ready

@@ -48,7 +48,8 @@ func (p *Parser) parseGat() {
 // parseLL parses ll: <sign> <key>+.
 func (p *Parser) parseLL() {
 	word, _ := p.words.next()
-	if p.req.Sign, _ = parseUint(word); p.req.Sign == 0 {
+	p.req.Sign, _ = parseUint(word)
+	if p.req.Sign == 0 {
 		p.fail("bad sign", 0)
 		return
 	}

@@ -21,7 +21,8 @@ func (p *Parser) leaseSetWords() {
 		return
 	}
 	r.NoReply = hidden
-	if r.Token, r.HasToken = memcachedUint64(token); !r.HasToken {
+	r.Token, r.HasToken = memcachedUint64(token)
+	if !r.HasToken {
 		p.fail("bad lease_id", 0)
 	}
 	var okFlags bool

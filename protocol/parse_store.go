@@ -37,7 +37,8 @@ func (p *Parser) storeWords() {
 	}
 	if p.req.Verb == VerbCAS {
 		word, _ := p.words.next()
-		if p.req.CompareCAS, p.req.HasCompareCAS = memcachedUint64(word); !p.req.HasCompareCAS {
+		p.req.CompareCAS, p.req.HasCompareCAS = memcachedUint64(word)
+		if !p.req.HasCompareCAS {
 			p.badFormat()
 		}
 	}

@@ -71,7 +71,8 @@ func (p *ReplyParser) value() error {
 		return err
 	}
 	if word, ok := p.words.next(); ok {
-		if r.Version, r.HasVersion = parseUint(word); !r.HasVersion {
+		r.Version, r.HasVersion = parseUint(word)
+		if !r.HasVersion {
 			return errField
 		}
 	}
@@ -115,7 +116,8 @@ func (p *ReplyParser) moved() error {
 	if len(word) == 0 || word[0] != 'm' {
 		return errField
 	}
-	if r.MapVer, r.HasMapVer = parseUint(word[1:]); !r.HasMapVer {
+	r.MapVer, r.HasMapVer = parseUint(word[1:])
+	if !r.HasMapVer {
 		return errField
 	}
 	var ok bool

@@ -35,7 +35,8 @@ func (s *Server) Events(cursor uint64, of owner.EventFilter, limit int) (events 
 			return
 		}
 		e.Key, e.Tags = bytes.Clone(e.Key), bytes.Clone(e.Tags)
-		if found = append(found, e); len(found) > 2*limit {
+		found = append(found, e)
+		if len(found) > 2*limit {
 			keepNewest()
 		}
 	})

@@ -64,7 +64,8 @@ func (commandHost) AppendClusterStats(dst, own []byte, others map[string][]byte)
 	var silent []string
 	p.add(own)
 	for _, node := range slices.Sorted(maps.Keys(others)) {
-		if p.add(others[node]); others[node] == nil {
+		p.add(others[node])
+		if others[node] == nil {
 			silent = append(silent, node)
 		}
 	}

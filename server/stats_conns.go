@@ -93,7 +93,8 @@ func (s *Server) BusiestHost() (most api.ClientHost) {
 		if !c.Executing && now-c.LastBatch >= idleAfter && info.Waiting == 0 && !info.Stream {
 			h.Idle++
 		}
-		if hosts[address] = h; h.Open >= most.Open {
+		hosts[address] = h
+		if h.Open >= most.Open {
 			most = h
 		}
 	}

@@ -22,7 +22,8 @@ type fingerprints struct {
 // This is a stored format: after a change, all programs would load each of their values again.
 func (s *settings) setFingerprints(t reflect.Type, tagged bool) {
 	f := s.format()
-	if f.HasFingerprint = !s.plainFlags; s.plainFlags {
+	f.HasFingerprint = !s.plainFlags
+	if s.plainFlags {
 		return
 	}
 	var steps uint64 // are added to the hash, so that these changes are never missed

@@ -190,7 +190,8 @@ func (c *Cache[K, V]) beginReadingOne(ctx context.Context, key string, id K) *re
 // setKeys takes the keys of GetMany. If some repeat, it returns the place of each among Keys. The last id of a key counts.
 func (r *reading[K, V]) setKeys(keys []string, ids []K) (places []int) {
 	r.ids = ids
-	if r.Keys, places = distinct.Keys(keys); places != nil {
+	r.Keys, places = distinct.Keys(keys)
+	if places != nil {
 		r.ids = make([]K, len(r.Keys))
 		for i, place := range places {
 			r.ids[place] = ids[i]

@@ -61,7 +61,8 @@ func (r *reading[K, V]) readKeys(ctx context.Context) {
 func (r *reading[K, V]) readKnownSides(ctx context.Context, known *yields) bool {
 	suffix, keys, all := r.c.sideSuffix(), slices.Clone(r.Keys), make([]int, len(r.Keys))
 	for place, key := range r.Keys {
-		if all[place] = place; known.hasSideValue(key+suffix, r.c.source.KnownStatements()) {
+		all[place] = place
+		if known.hasSideValue(key+suffix, r.c.source.KnownStatements()) {
 			keys[place] += suffix
 		}
 	}

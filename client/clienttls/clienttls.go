@@ -46,7 +46,8 @@ func FromDir(dir string) (Dial, error) {
 // certificate of each node must be valid for config.ServerName, or without one for the host of the
 // node's address.
 func FromConfig(config *tls.Config) Dial {
-	if config = config.Clone(); config == nil {
+	config = config.Clone()
+	if config == nil {
 		config = &tls.Config{}
 	}
 	config.MinVersion = max(config.MinVersion, tls.VersionTLS13)

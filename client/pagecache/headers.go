@@ -118,7 +118,8 @@ func words(header http.Header, name string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, line := range header[name] {
 			for word := range strings.SplitSeq(line, ",") {
-				if word = strings.TrimSpace(word); word != "" && !yield(word) {
+				word = strings.TrimSpace(word)
+				if word != "" && !yield(word) {
 					return
 				}
 			}

@@ -53,7 +53,8 @@ func (m *mysql) undoOfOpen(ctx context.Context, tx ExecQuerier) undo {
 
 // rollBackAndAsk ends an open transaction.
 func rollBackAndAsk(ctx context.Context, tx *connTx) undo {
-	if tx.discard = tx.rollback() != nil; tx.discard {
+	tx.discard = tx.rollback() != nil
+	if tx.discard {
 		return unproven
 	}
 	return undoByWarnings(ctx, tx.conn)

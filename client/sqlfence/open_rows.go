@@ -32,7 +32,8 @@ func (o *openRows) add(rows *sql.Rows, err error) (*sql.Rows, error) {
 func (o *openRows) none() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.forgetClosed(); len(o.list) > 0 {
+	o.forgetClosed()
+	if len(o.list) > 0 {
 		return errRowsOpen
 	}
 	return nil

@@ -115,7 +115,8 @@ func (b *begun) check(ctx context.Context, tx ExecQuerier, write func() error) e
 		b.tx = tx
 		return nil
 	}
-	if b.undo = max(b.undo, u); !client.IsRolledBack(err) {
+	b.undo = max(b.undo, u)
+	if !client.IsRolledBack(err) {
 		b.in.MarkUnknown()
 	}
 	return err

@@ -18,7 +18,8 @@ func (h *holder) release(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, min(maxRelease, time.Until(h.until)))
 	defer cancel()
 	err := h.removeLock(ctx)
-	if h.stored = !isFinal(err); h.stored {
+	h.stored = !isFinal(err)
+	if h.stored {
 		return nil
 	}
 	return err

@@ -35,7 +35,8 @@ func (c *Crowd) Add(nc net.Conn) (excess net.Conn) {
 		c.open = make(map[netip.Addr]int)
 	}
 	c.conns = append(c.conns, visitor{nc, from})
-	if c.open[from]++; len(c.conns) > c.Max {
+	c.open[from]++
+	if len(c.conns) > c.Max {
 		excess = slices.MaxFunc(c.conns, func(a, b visitor) int { return c.open[a.from] - c.open[b.from] }).conn
 		c.remove(excess)
 	}
@@ -56,7 +57,8 @@ func (c *Crowd) remove(nc net.Conn) {
 	}
 	from := c.conns[i].from
 	c.conns = slices.Delete(c.conns, i, i+1)
-	if c.open[from]--; c.open[from] == 0 {
+	c.open[from]--
+	if c.open[from] == 0 {
 		delete(c.open, from)
 	}
 }

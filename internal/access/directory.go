@@ -55,7 +55,8 @@ func ofFile(name string) *Identity { return &Identity{Name: name, Grants: everyt
 // Open returns a directory with the users of an authentication file; path may be empty. The error is the file's.
 func Open(path string, o Options, log *slog.Logger) (*Directory, error) {
 	d := &Directory{path: path, log: log}
-	if d.Audit.log = o.Audit; o.Audit == nil {
+	d.Audit.log = o.Audit
+	if o.Audit == nil {
 		d.Audit.log = log.With("log", "audit")
 	}
 	d.Audit.anyLevel.Store(o.Required)
@@ -92,7 +93,8 @@ func (d *Directory) Follow(version uint64, text string, current bool) {
 	if version <= t.version && (!t.lags || !current) {
 		return
 	}
-	if t.lags = t.lags && !current; version > t.version {
+	t.lags = t.lags && !current
+	if version > t.version {
 		var err error
 		if t.Document, err = ParseDocument(text); err != nil {
 			d.log.Error("rejecting the logins of the cluster's users; upgrade this node", "error", err)

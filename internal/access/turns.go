@@ -45,7 +45,8 @@ func (t *Turns) count(from netip.Addr, by int) *turnQueue {
 		q = &turnQueue{first: make(chan struct{}, 1)}
 		t.queues[from] = q
 	}
-	if q.callers += by; q.callers == 0 {
+	q.callers += by
+	if q.callers == 0 {
 		delete(t.queues, from)
 	}
 	return q

@@ -16,7 +16,8 @@ func Listener(ln net.Listener, c *tls.Config, plaintext bool) net.Listener {
 	if c == nil {
 		return ln
 	}
-	if c = paced(c); !plaintext {
+	c = paced(c)
+	if !plaintext {
 		return tls.NewListener(ln, c)
 	}
 	l := &mixedListener{Listener: ln, config: c, conns: make(chan net.Conn), errs: make(chan error)}

@@ -70,7 +70,8 @@ func (n *Nodes) Accept(raw net.Conn) (net.Conn, error) {
 		if err := n.Store.nodePace.await(raw); err != nil {
 			return nil, err
 		}
-		if joining = slices.Contains(hello.SupportedProtos, joinProtocol); joining {
+		joining = slices.Contains(hello.SupportedProtos, joinProtocol)
+		if joining {
 			return m.joinServer(), nil
 		}
 		c := m.server(tls.RequestClientCert)

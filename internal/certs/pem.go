@@ -31,7 +31,8 @@ func hasKey(text []byte) bool { return bytes.Contains(text, []byte("PRIVATE KEY-
 func parseCertificates(source string, text []byte) (all []*x509.Certificate, err error) {
 	begun := bytes.Count(text, []byte("-----BEGIN"))
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if begun--; block.Type != "CERTIFICATE" {
+		begun--
+		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)

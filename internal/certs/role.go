@@ -42,7 +42,8 @@ func Identity(state tls.ConnectionState) (name string, role Role) {
 		return "", RoleNone
 	}
 	leaf := state.VerifiedChains[0][0]
-	if role = RoleOf(leaf); role == RoleNone {
+	role = RoleOf(leaf)
+	if role == RoleNone {
 		return "", RoleNone
 	}
 	return leaf.Subject.CommonName, role

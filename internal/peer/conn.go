@@ -90,7 +90,8 @@ func (c *conn) submit(call *Call, size int) error {
 		s.kind, s.deadline, s.done = call.Kind|replyBit, call.Deadline, call.Done
 		s.at = c.mu.out.add(call.Kind, s.id, c.mu.clock.deadline(call.Deadline), size, call.Payload...)
 		c.setTimerLocked(call.Deadline)
-		if s.impatient = call.Patience > 0; s.impatient {
+		s.impatient = call.Patience > 0
+		if s.impatient {
 			c.watchSilenceLocked(call.Patience)
 		}
 	}

@@ -39,7 +39,8 @@ func (c *conn) probeAfter(pause time.Duration) {
 	time.AfterFunc(pause, func() {
 		c.mu.Lock()
 		s := &c.mu.silence
-		if s.probes++; s.life != c.life() {
+		s.probes++
+		if s.life != c.life() {
 			s.life, s.probes = c.life(), 0
 		}
 		silent := c.silentLocked()

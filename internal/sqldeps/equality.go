@@ -232,7 +232,8 @@ func (p *conditionParser) parameter(text string) operand {
 var plainArray = regexp.MustCompile(`^\{[^{}"\\]+\}$`)
 
 func (p *conditionParser) literal(text string) (o operand) {
-	if o.kind, o.array = p.cast(); !o.array {
+	o.kind, o.array = p.cast()
+	if !o.array {
 		o.constants = []string{text}
 		return o
 	}

@@ -242,7 +242,8 @@ type planReader struct {
 
 // findScans returns false for a plan that may read rows in another way, or that is so large that its own parameters may reach shift.
 func (r *planReader) findScans(n *node, merged bool) bool {
-	if r.nodes++; r.nodes > shift || n.Type == "Custom Scan" || n.Type == "Foreign Scan" {
+	r.nodes++
+	if r.nodes > shift || n.Type == "Custom Scan" || n.Type == "Foreign Scan" {
 		return false
 	}
 	if n.Relation != "" {

@@ -131,7 +131,8 @@ func tokenize(text string) (all []token, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if text = text[n:]; t.kind != 0 {
+		text = text[n:]
+		if t.kind != 0 {
 			all = append(all, t)
 		}
 	}
@@ -170,7 +171,8 @@ func nextToken(text string) (t token, n int, _ error) {
 	switch name := nameAhead(text); {
 	case strings.ContainsRune(" \t\n\r\f\v", rune(text[0])):
 	case strings.HasPrefix(text, "--"):
-		if n = strings.IndexAny(text, "\n\r"); n < 0 {
+		n = strings.IndexAny(text, "\n\r")
+		if n < 0 {
 			n = len(text)
 		}
 	case strings.HasPrefix(text, "/*"):
@@ -183,7 +185,8 @@ func nextToken(text string) (t token, n int, _ error) {
 		t.text, n = unquote(text)
 	case strings.EqualFold(name, "e") && strings.HasPrefix(text[1:], "'"):
 		content, length := unquote(text[1:])
-		if t, n = (token{literal, plainEscapes.Replace(content)}), min(length, 1)+length; strings.Contains(t.text, `\`) {
+		t, n = (token{literal, plainEscapes.Replace(content)}), min(length, 1)+length
+		if strings.Contains(t.text, `\`) {
 			return t, 0, refuse(cureText, "it has a literal with escapes")
 		}
 	case strings.EqualFold(name, "u") && strings.HasPrefix(text[1:], "&"):
@@ -193,7 +196,8 @@ func nextToken(text string) (t token, n int, _ error) {
 	case text[0] == '$' && dollarQuoteAhead.MatchString(text):
 		quote := dollarQuoteAhead.FindString(text)
 		content, rest, closed := strings.Cut(text[len(quote):], quote)
-		if t, n = (token{literal, content}), len(text)-len(rest); !closed {
+		t, n = (token{literal, content}), len(text)-len(rest)
+		if !closed {
 			n = 0
 		}
 	case text[0] == '$' && parameterAhead.MatchString(text):
@@ -237,7 +241,8 @@ func unquote(s string) (content string, length int) {
 		if next < 0 {
 			return "", 0
 		}
-		if end += next + 1; !strings.HasPrefix(s[end:], quote) {
+		end += next + 1
+		if !strings.HasPrefix(s[end:], quote) {
 			return strings.ReplaceAll(s[1:end-1], quote+quote, quote), end
 		}
 	}
@@ -250,7 +255,8 @@ func commentLength(s string) int {
 		case "/*":
 			depth, i = depth+1, i+1
 		case "*/":
-			if depth, i = depth-1, i+1; depth == 0 {
+			depth, i = depth-1, i+1
+			if depth == 0 {
 				return i + 1
 			}
 		}

@@ -136,7 +136,8 @@ func (s *Server) localEvents(cursors url.Values, filter owner.EventFilter, limit
 	for _, e := range slices.Backward(events) {
 		event := eventJSON(node, &e)
 		text, _ := json.Marshal(event) // an error returns when the reply is encoded
-		if room -= len(text) + 1; room < 0 {
+		room -= len(text) + 1
+		if room < 0 {
 			out.Truncated = true
 			break
 		}

@@ -79,7 +79,8 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 		DoubtBelow: api.Token(v.Shard.State.FenceBelow()), ClosedForMS: millis(v.Shard.State.ClosedFor),
 		Copies: holdersJSON(v.Holders),
 	}
-	if out.Durable = s.srv.Durable().Cover(key); out.Durable {
+	out.Durable = s.srv.Durable().Cover(key)
+	if out.Durable {
 		out.Backup = s.cluster.Overview().Shards[v.Shard.ID].Backup
 	}
 	out.Doubts, out.DoubtWriters = doubtsJSON(&v.Lease)

@@ -39,7 +39,8 @@ func (s *Server) peek(r *http.Request) (any, error) {
 		}
 		value.Meta = hideTags(r, value.Meta)
 		out.Values = append(out.Values, *value)
-		if size += len(value.Data); size >= enoughPeeked {
+		size += len(value.Data)
+		if size >= enoughPeeked {
 			break
 		}
 	}

@@ -134,7 +134,8 @@ func (t *eventTally) add(e server.RecentEvent) {
 		k = t.open(e.Key)
 		k.intent, k.writer = e.Token, e.Origin
 	case lease.EventExpired, lease.EventDoubt:
-		if t.abandoned.Count++; t.abandoned.Count == 1 || e.Age < t.abandonedAge {
+		t.abandoned.Count++
+		if t.abandoned.Count == 1 || e.Age < t.abandonedAge {
 			t.abandoned.Name, t.abandoned.By, t.abandonedAge = api.NameOf(e.Key), "", e.Age
 			if k != nil && k.intent == e.Token {
 				t.abandoned.By = clientOf(k.writer)

@@ -40,7 +40,8 @@ func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 			t.of(api.PlainStore, e.Key).Stores++
 		}
 	case lease.EventRejected:
-		if untagged = e.Reason == lease.TagBumped && !e.Tagged && t.coverage.NeedsTag(e.Key); untagged && e.Age <= eventsWindow {
+		untagged = e.Reason == lease.TagBumped && !e.Tagged && t.coverage.NeedsTag(e.Key)
+		if untagged && e.Age <= eventsWindow {
 			t.of(api.NoTag, e.Key).Stores++
 		}
 	}

@@ -199,7 +199,8 @@ func (d *Store) writeJournal(files Files) (isIdle bool) {
 		case <-j.closing:
 			isLast = true
 		}
-		if isIdle = j.idle.Load(); !isIdle {
+		isIdle = j.idle.Load()
+		if !isIdle {
 			err = w.round()
 		}
 	}

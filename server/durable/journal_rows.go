@@ -152,7 +152,8 @@ func (w *journalWriter) add(s *Shard) {
 		}
 	}
 	const keptBytes = 256 // of each shard's list
-	if s.unlogged = s.unlogged[:0]; cap(s.unlogged) > keptBytes {
+	s.unlogged = s.unlogged[:0]
+	if cap(s.unlogged) > keptBytes {
 		s.unlogged = nil
 	}
 	s.label, s.rewrites, s.queued = false, false, false

@@ -182,7 +182,8 @@ func (l *link) sendDue() time.Duration {
 		if len(b.parts) == 0 {
 			break
 		}
-		if l.nextAt = time.Now(); len(l.bytes) < batchBytes && !b.fills {
+		l.nextAt = time.Now()
+		if len(l.bytes) < batchBytes && !b.fills {
 			l.nextAt = l.nextAt.Add(batchEvery)
 		}
 		l.hadFills = b.fills
@@ -285,7 +286,8 @@ func (l *link) settle(p part, taken bool) {
 		p.refusals++
 		l.add(p)
 	default:
-		if p.refusals++; p.refusals >= silentRefusals {
+		p.refusals++
+		if p.refusals >= silentRefusals {
 			l.noteSilence()
 		}
 		l.addLater(p)
@@ -302,7 +304,8 @@ func (l *link) addLater(p part) {
 
 func (l *link) look() {
 	l.paused = false
-	if l.looks++; l.looks >= silentLooks {
+	l.looks++
+	if l.looks >= silentLooks {
 		l.noteSilence()
 	} else if l.looks >= probeLooks && l.underWay > 0 {
 		l.probe()

@@ -131,7 +131,8 @@ func (ps *pages) toMove(records []record) []record {
 		if emptiest == nil || p.live < emptiest.live {
 			emptiest = p
 		}
-		if seen++; seen == candidates {
+		seen++
+		if seen == candidates {
 			break
 		}
 	}

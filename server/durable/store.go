@@ -113,7 +113,8 @@ func (d *Store) Assume(r shard.Role) {
 	if r.Owns || !batchesAreAhead {
 		s.relabel(cmp.Or(r.Values, r.Index)) // without a role, the index keeps late batches out
 	}
-	if s.offline = r.Offline; !r.Owns {
+	s.offline = r.Offline
+	if !r.Owns {
 		return
 	}
 	s.setFeeds(r.Backup, r.Next)

@@ -61,7 +61,8 @@ func (s *Shard) sweep(now int64) (seen int) {
 		for at := Place(0); ; {
 			var expired []record
 			at = in.walk(at, EndPlace, sweptAtOnce, func(_ Place, r record) {
-				if seen++; now >= r.end() {
+				seen++
+				if now >= r.end() {
 					expired = append(expired, r)
 				} else {
 					in.firstEnd = min(in.firstEnd, r.end())

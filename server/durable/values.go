@@ -216,7 +216,8 @@ func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64,
 			continue
 		}
 		next = s.spaces[i].walk(from, next, most, func(at Place, r record) {
-			if seen++; now < r.end() && bytes.HasPrefix(r.key(), prefix) {
+			seen++
+			if now < r.end() && bytes.HasPrefix(r.key(), prefix) {
 				visit(at, r.key(), r.item())
 			}
 		})

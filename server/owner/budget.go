@@ -18,7 +18,8 @@ func (w *Owner) weigh(s *localShard) {
 		return
 	}
 	b := s.bucket
-	if s.weighed = counts; counts {
+	s.weighed = counts
+	if counts {
 		b.mu.weight++
 	} else {
 		b.mu.weight--

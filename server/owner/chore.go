@@ -38,7 +38,8 @@ func (c *chore) pause(b *bucket) {
 func sortAsChore[T any](c *chore, list []T, compare func(x, y T) int) {
 	compared := 0
 	slices.SortFunc(list, func(x, y T) int {
-		if compared++; compared%2048 == 0 {
+		compared++
+		if compared%2048 == 0 {
 			c.yield()
 		}
 		return compare(x, y)

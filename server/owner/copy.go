@@ -113,7 +113,8 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	c.beginBatch(now)
 	records := 0
 	for key := range c.changed {
-		if records++; records > batchRecords || len(c.batch) > batchBytes/2 || !c.addKey([]byte(key), now, true) {
+		records++
+		if records > batchRecords || len(c.batch) > batchBytes/2 || !c.addKey([]byte(key), now, true) {
 			break
 		}
 		delete(c.changed, key)

@@ -199,7 +199,8 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 		s.durable.table.Forget()
 		s.durable.unadopted = !s.openedEmpty
 	}
-	if s.knownFloor = s.table.Floor(); had.epoch != 0 && had.floor != s.knownFloor { // the kept values were not adopted
+	s.knownFloor = s.table.Floor()
+	if had.epoch != 0 && had.floor != s.knownFloor { // the kept values were not adopted
 		w.sweepSoon(b)
 	}
 	if st.Moved != nil {

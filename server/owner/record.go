@@ -81,7 +81,8 @@ func (r *record) read(b []byte, origin int64) (rest []byte, ok bool) {
 	var n [11]int64
 	for i := range n {
 		var size int
-		if n[i], size = binary.Varint(b); size <= 0 {
+		n[i], size = binary.Varint(b)
+		if size <= 0 {
 			return nil, false
 		}
 		b = b[size:]

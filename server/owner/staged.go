@@ -14,7 +14,8 @@ func (w *Owner) Stage(now int64, hash uint64, v *memory.Staged) (more bool) {
 	if v.ID == 0 {
 		v.ID = w.lastStaged.Add(1)
 	}
-	if more = s.store.part.Stage(v, now); !more {
+	more = s.store.part.Stage(v, now)
+	if !more {
 		s.store.staged = v // only now: the gate may close and open again between two steps
 	}
 	return more

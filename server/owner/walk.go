@@ -31,7 +31,8 @@ func (w *Owner) Walk(at Place, now int64, f func(key []byte, it *lease.Item)) (n
 	var shown lease.Item
 	at.in, more = b.mu.part.Walk(at.in, now, func(key []byte, it memory.Item) {
 		s := w.shardOf(shard.Hash(key))
-		if shown = fromMemory(&it); s.open && s.table.Sight(now, key, &shown) == lease.Seen {
+		shown = fromMemory(&it)
+		if s.open && s.table.Sight(now, key, &shown) == lease.Seen {
 			f(key, &shown)
 		}
 	})

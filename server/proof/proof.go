@@ -131,7 +131,8 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	case len(r.Stamps) > 0 && r.Sender() == "": // a follower without a name may not know all markers
 		return api.NodeProof{}, errors.New("this follower is too old for the cluster: upgrade leasectl")
 	case m == nil:
-		if t.forgetUnmapped(now); len(r.Namespace) <= protocol.MaxKey && (len(t.unmapped) < maxUnmapped || t.unmapped[r.Namespace] != 0) {
+		t.forgetUnmapped(now)
+		if len(r.Namespace) <= protocol.MaxKey && (len(t.unmapped) < maxUnmapped || t.unmapped[r.Namespace] != 0) {
 			t.unmapped[r.Namespace] = now.Mono
 		}
 		return api.NodeProof{}, fmt.Errorf("the cluster has no mapping for the namespace %q: %w", r.Namespace, ErrUnmapped)

@@ -91,7 +91,8 @@ func (q *Queue) Init(outlet Outlet, maxHeld int, budget *Budget) {
 func (q *Queue) Place(s *Slot, batch []byte) {
 	s.queue = q
 	q.mu.Lock()
-	if s.done = q.dropped; s.done {
+	s.done = q.dropped
+	if s.done {
 		q.mu.Unlock()
 		return
 	}
@@ -165,7 +166,8 @@ func (q *Queue) advance() {
 	for f := q.first; f != nil; f = q.first {
 		q.ready = buffers.Append(q.ready, f.reply)
 		q.held -= len(f.reply)
-		if f.reply = nil; !f.done {
+		f.reply = nil
+		if !f.done {
 			return
 		}
 		q.ready = buffers.Append(q.ready, f.behind)

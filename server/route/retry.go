@@ -36,7 +36,8 @@ type Retry struct {
 // that retries will fail until a session expires.
 func (r *Retry) Next(left time.Duration, ownerLost bool) (time.Duration, bool) {
 	pause := min(firstPause<<min(r.tries, maxTries), maxPause)
-	if r.tries++; r.tries == 1 && r.AtOnce {
+	r.tries++
+	if r.tries == 1 && r.AtOnce {
 		pause = 0
 	}
 	if r.Patient {

@@ -66,7 +66,8 @@ func (t *Transport) forget(c conn) {
 	t.mu.Lock()
 	delete(t.conns, c)
 	if from, limited := t.origin(c.common().addr); limited {
-		if t.origins[from]--; t.origins[from] == 0 {
+		t.origins[from]--
+		if t.origins[from] == 0 {
 			delete(t.origins, from)
 		}
 	}
@@ -85,7 +86,8 @@ func (a *Admission) origin(addr net.Addr) (from netip.Addr, limited bool) {
 	if !ok || a.MaxPerAddress <= 0 {
 		return netip.Addr{}, false
 	}
-	if from = tcp.AddrPort().Addr().Unmap(); from.Is6() {
+	from = tcp.AddrPort().Addr().Unmap()
+	if from.Is6() {
 		from = netip.PrefixFrom(from, 64).Masked().Addr()
 	}
 	return from, true

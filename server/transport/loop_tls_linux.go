@@ -54,7 +54,8 @@ func (c *loopConn) feedEarly() {
 func (c *loopConn) decrypt(a *arrival) {
 	plain, err := c.tls.open(c.loop.opened[:0], a.data[a.have:])
 	c.loop.opened, a.data = plain, nil
-	if c.sendControl(); c.closed {
+	c.sendControl()
+	if c.closed {
 		return
 	}
 	switch {

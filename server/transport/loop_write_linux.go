@@ -23,7 +23,8 @@ func (c *loopConn) flush(batch []byte) {
 	}
 	if c.waits { // otherwise no other thread can reach the replies
 		var ready []byte
-		if ready, batch = c.ready(batch); len(ready) > 0 {
+		ready, batch = c.ready(batch)
+		if len(ready) > 0 {
 			c.t.Budget.Add(-len(ready)) // send counts what remains
 			c.send(ready, true)
 			if len(c.unsent) == 0 {
@@ -153,7 +154,8 @@ func (l *loop) collect(c *loopConn) bool {
 	}
 	c.t.Budget.Add(-len(ready)) // took counts what remains
 	if c.tls != nil {
-		if ready = append(ready[:0], c.encrypt(ready)...); c.closed {
+		ready = append(ready[:0], c.encrypt(ready)...)
+		if c.closed {
 			return true
 		}
 	}

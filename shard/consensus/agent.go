@@ -79,7 +79,8 @@ type agent struct {
 func newAgent(n *Node, h Host) *agent {
 	holder := control.NewHolder(n.id.Node, n.id.Birth, n.life)
 	holder.NameJournal(n.journal.ID)
-	if holder.Patience = n.cfg.KeepValues; n.hasLoaded {
+	holder.Patience = n.cfg.KeepValues
+	if n.hasLoaded {
 		holder.Patience = forever
 	}
 	return &agent{
@@ -136,7 +137,8 @@ func (a *agent) wake() time.Duration {
 			alone = len(st.Members) == 1
 		}
 		unpublished = a.n.crashes.resting.Load() && st.Members[a.n.id.Node].Weight != a.n.weight()
-		if ready = st.Cluster != ""; !ready {
+		ready = st.Cluster != ""
+		if !ready {
 			return
 		}
 		_, listed = st.Members[a.n.id.Node]
@@ -483,7 +485,8 @@ func (a *agent) sendRequests() {
 			out = append(out, control.DrainSession{Session: a.session})
 		}
 		next := a.resume(st)
-		if a.resuming = next != nil || a.n.IsResuming(); next != nil {
+		a.resuming = next != nil || a.n.IsResuming()
+		if next != nil {
 			out = append(out, next)
 		}
 		out = append(out, a.endPredecessors(st)...)

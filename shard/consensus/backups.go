@@ -81,7 +81,8 @@ func (a *agent) assume(r *roles) {
 	if r.isNew {
 		a.backups = backupState{session: a.session, declared: r.declared}
 		a.n.backups.Declare(a.session, r.ttl, r.declared)
-		if a.holder.Patience = a.n.cfg.KeepValues; a.backups.active() {
+		a.holder.Patience = a.n.cfg.KeepValues
+		if a.backups.active() {
 			a.holder.Patience = forever
 		}
 	}

@@ -54,7 +54,8 @@ type changedShards struct {
 
 // add adds the result of an entry. A list of most shards would not be shorter than all of them.
 func (c *changedShards) add(ids []shard.ID, shards int) {
-	if c.all = c.all || len(ids) == 0 || len(c.ids)+len(ids) > shards/2; c.all {
+	c.all = c.all || len(ids) == 0 || len(c.ids)+len(ids) > shards/2
+	if c.all {
 		c.ids = nil
 		return
 	}

@@ -147,7 +147,8 @@ func (l *leader) logLeadership() {
 	if l.leads == l.loggedLeads {
 		return
 	}
-	if l.loggedLeads = l.leads; l.leads {
+	l.loggedLeads = l.leads
+	if l.leads {
 		l.n.cfg.Logger.Info("this node is the leader", "term", l.term)
 	} else {
 		l.n.cfg.Logger.Info("this node has stopped being the leader")

@@ -253,7 +253,8 @@ func (n *Node) Leader() (id string, ok bool, why string) {
 	default:
 		return "", false, "this node has not joined yet"
 	}
-	if id = n.leaderID(); id == "" {
+	id = n.leaderID()
+	if id == "" {
 		return "", false, n.whyNoLeader()
 	}
 	return id, true, ""

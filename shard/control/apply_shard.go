@@ -11,7 +11,8 @@ import (
 func (st *State) applyNote(e Note) Result {
 	items := make([]Code, len(e.Items))
 	for i, n := range e.Items {
-		if items[i] = st.checkOwner(n.Shard, n.Epoch, e.Session); items[i] != OK {
+		items[i] = st.checkOwner(n.Shard, n.Epoch, e.Session)
+		if items[i] != OK {
 			continue
 		}
 		if n.Note.Bounded < 0 || n.Note.Bounded > st.Settings.Intent {
@@ -51,7 +52,8 @@ func (st *State) applyFenced(e Fenced) Result {
 func (st *State) applyQuiet(e Quiet) Result {
 	items := make([]Code, len(e.Items))
 	for i, q := range e.Items {
-		if items[i] = st.checkOwner(q.Shard, q.Epoch, e.Session); items[i] != OK {
+		items[i] = st.checkOwner(q.Shard, q.Epoch, e.Session)
+		if items[i] != OK {
 			continue
 		}
 		if st.Shards[q.Shard].Notes != q.Notes {
@@ -137,7 +139,8 @@ func (st *State) applyReset(e Reset) Result {
 	items := make([]Code, len(e.Items))
 	var changed []shard.ID
 	for i, r := range e.Items {
-		if items[i] = st.checkOwner(r.Shard, r.Epoch, e.Session); items[i] != OK {
+		items[i] = st.checkOwner(r.Shard, r.Epoch, e.Session)
+		if items[i] != OK {
 			continue
 		}
 		st.changeOwner(r.Shard, e.Session)

@@ -45,7 +45,8 @@ type Resume struct {
 func (st *State) applyFills(e Fill, change func(s *Shard, to shard.Session) Code) Result {
 	r := Result{Items: make([]Code, len(e.Items))}
 	for i, f := range e.Items {
-		if r.Items[i] = st.checkOwner(f.Shard, f.Epoch, e.Session); r.Items[i] != OK {
+		r.Items[i] = st.checkOwner(f.Shard, f.Epoch, e.Session)
+		if r.Items[i] != OK {
 			continue
 		}
 		s := &st.Shards[f.Shard]
@@ -53,7 +54,8 @@ func (st *State) applyFills(e Fill, change func(s *Shard, to shard.Session) Code
 			r.Items[i] = Stale
 			continue
 		}
-		if r.Items[i] = change(s, f.To); r.Items[i] == OK {
+		r.Items[i] = change(s, f.To)
+		if r.Items[i] == OK {
 			r.Changed = append(r.Changed, f.Shard)
 		}
 	}

@@ -44,7 +44,8 @@ func (st *State) Candidates(owner shard.Session) (all []Candidate) {
 // penalty orders the reasons against a candidate.
 func (c *Candidate) penalty() (sum int) {
 	for _, applies := range []bool{c.Shaky, c.drained, c.SameZone} {
-		if sum *= 2; applies {
+		sum *= 2
+		if applies {
 			sum++
 		}
 	}

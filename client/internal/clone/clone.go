@@ -71,7 +71,8 @@ type field struct {
 type plans map[reflect.Type]*plan
 
 func (all plans) of(t reflect.Type) (p *plan, ok bool) {
-	if p = all[t]; p != nil || IsFlat(t) {
+	p = all[t]
+	if p != nil || IsFlat(t) {
 		return p, true
 	}
 	switch {

@@ -85,7 +85,8 @@ func decodesAlike(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
 	}
-	if seen[t] = true; typeinfo.DecodesItself(t) {
+	seen[t] = true
+	if typeinfo.DecodesItself(t) {
 		return hasKnownDecoder(t)
 	}
 	switch t.Kind() {

@@ -192,7 +192,8 @@ func SameJSON(a, b any) bool {
 	for i, value := range []any{a, b} {
 		text, err := json.Marshal(value)
 		d := json.NewDecoder(bytes.NewReader(text))
-		if d.UseNumber(); err != nil || d.Decode(&parsed[i]) != nil {
+		d.UseNumber()
+		if err != nil || d.Decode(&parsed[i]) != nil {
 			return false
 		}
 	}

@@ -47,7 +47,8 @@ func direct(nc net.Conn) io.ReadWriter {
 func (s *directSocket) call(trap, fd, flags uintptr) bool {
 	for {
 		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))), uintptr(len(s.buf)), flags|syscall.MSG_DONTWAIT, 0, 0)
-		if s.n, s.errno = int(n), errno; errno != syscall.EINTR {
+		s.n, s.errno = int(n), errno
+		if errno != syscall.EINTR {
 			return errno != syscall.EAGAIN
 		}
 	}

@@ -75,7 +75,8 @@ func readLine(r io.Reader) (string, error) {
 		if _, err := io.ReadFull(r, b[:]); err != nil {
 			return "", err
 		}
-		if line = append(line, b[0]); b[0] == '\n' {
+		line = append(line, b[0])
+		if b[0] == '\n' {
 			return string(line), nil
 		}
 	}

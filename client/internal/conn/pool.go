@@ -79,7 +79,8 @@ func (p *Pool) Get(ctx context.Context, patient bool) (*Conn, error) {
 		pl = &p.places[0]
 	}
 	if p.spread {
-		if pl = p.empty(); pl == nil {
+		pl = p.empty()
+		if pl == nil {
 			if c := p.LeastLoaded(); c != nil {
 				return c, nil
 			}

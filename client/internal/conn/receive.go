@@ -39,7 +39,8 @@ func (c *Conn) receive(src io.Reader, own *Call) error {
 			c.receiveHits()
 		}
 		var err error
-		if r.arrived, err = r.in.next(r.arrived[:0]); len(r.arrived) == 0 {
+		r.arrived, err = r.in.next(r.arrived[:0])
+		if len(r.arrived) == 0 {
 			if err == nil {
 				c.noteCrowd()
 				err = r.in.fill(src)
@@ -83,7 +84,8 @@ func (c *Conn) match(arrived []arrival) (n int, err error) {
 		a.to, a.i, a.n = k, k.matched, k.endedBy(a)
 		replies += a.n
 		c.noteBytes(len(a.Value) * k.want)
-		if k.matched += a.n; k.matched == k.want {
+		k.matched += a.n
+		if k.matched == k.want {
 			c.mu.inflight.pop()
 			c.noteTripLocked(k)
 			ended++

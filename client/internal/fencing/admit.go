@@ -41,7 +41,8 @@ func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	if err := probe.await(ctx, due); err != nil {
 		return err
 	}
-	if r.KeepsHistory = noFence != nil; r.KeepsHistory {
+	r.KeepsHistory = noFence != nil
+	if r.KeepsHistory {
 		r.Peek, r.Wait = true, 0
 		r.Sign = f.history.sign.Load()
 		return nil

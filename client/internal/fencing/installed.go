@@ -175,7 +175,8 @@ func (f *Fences) confirmFence(ctx context.Context, cluster conn.Cluster, before 
 	}
 	switch {
 	case err == nil:
-		if f.installed.confirmed = cluster.ID; was != nil {
+		f.installed.confirmed = cluster.ID
+		if was != nil {
 			log.Info("leasecache: the fence is installed; the cache is used again", "cluster", cluster.ID)
 		}
 		return nil
@@ -229,7 +230,8 @@ func (f *Fences) warnOfLaterClusters(cluster string, later []string) {
 	if slices.Equal(later, f.installed.later) {
 		return
 	}
-	if f.installed.later = later; len(later) > 0 {
+	f.installed.later = later
+	if len(later) > 0 {
 		cure := "if that cluster is not in use, run `leasectl fence install --retire " + strings.Join(later, ",") + "`"
 		f.config.Warnings.Logger().Warn(
 			"leasecache: another cluster was installed in this database after this one; writes through it leave old values here",

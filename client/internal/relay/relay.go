@@ -12,7 +12,8 @@ import (
 func Arguments(list []driver.NamedValue) []any {
 	args := make([]any, len(list))
 	for i, arg := range list {
-		if args[i] = arg.Value; arg.Name != "" {
+		args[i] = arg.Value
+		if arg.Name != "" {
 			args[i] = sql.Named(arg.Name, arg.Value)
 		}
 	}

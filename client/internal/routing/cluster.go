@@ -82,7 +82,8 @@ func (rt *Router) identify(ctx context.Context, on *conn.Conn) *identification {
 	}
 	started := rt.Go(func() {
 		defer finish()
-		if own.cluster = on.Cluster.Load(); own.cluster != nil { // an earlier request has just ended
+		own.cluster = on.Cluster.Load()
+		if own.cluster != nil { // an earlier request has just ended
 			return
 		}
 		own.cluster, _, own.err = rt.askMap(context.WithoutCancel(ctx), on)

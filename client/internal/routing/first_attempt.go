@@ -25,17 +25,20 @@ type FirstAttempt struct {
 // Prepare chooses the connection, and encodes the request.
 func (f *FirstAttempt) Prepare(ctx context.Context, rt *Router, r *protocol.Request) {
 	f.router, f.limit = rt, rt.leaveTime(ctx, r, rt.config.RequestTimeout, &f.route)
-	if f.on, f.err = rt.connect(ctx, ReadLane, r.Key, &f.route); f.err != nil {
+	f.on, f.err = rt.connect(ctx, ReadLane, r.Key, &f.route)
+	if f.err != nil {
 		return
 	}
 	f.Began = time.Now()
 	limit := f.route.left(f.limit)
-	if f.err = rt.config.Admit(ctx, f.on, r, f.Began.Add(limit)); f.err != nil {
+	f.err = rt.config.Admit(ctx, f.on, r, f.Began.Add(limit))
+	if f.err != nil {
 		return
 	}
 	r.NoForward = f.route.direct
 	f.call = rt.wire.NewCall(1, f.Began, limit)
-	if f.err = f.call.Add(r, r.Key); f.err != nil {
+	f.err = f.call.Add(r, r.Key)
+	if f.err != nil {
 		f.call.Release()
 		f.call = nil
 	}
@@ -46,7 +49,8 @@ func (f *FirstAttempt) Send(ctx context.Context, key string, late LateReply) *co
 	if f.call == nil {
 		return nil
 	}
-	if f.err = f.on.Do(ctx, f.call, func() conn.Orphan { return f.router.orphan([]byte(key), late) }); f.err != nil {
+	f.err = f.on.Do(ctx, f.call, func() conn.Orphan { return f.router.orphan([]byte(key), late) })
+	if f.err != nil {
 		f.call = nil
 		return nil
 	}

@@ -94,7 +94,8 @@ func (rt *Router) refreshLoop() {
 		rt.refreshMap(ctx)
 		used = rt.wire.Requests.Load()
 		now := rt.table.Load()
-		if pause = min(2*pause, maxRefreshInterval); now != before {
+		pause = min(2*pause, maxRefreshInterval)
+		if now != before {
 			pause = refreshInterval
 		}
 		if !now.expectsTakeover() {

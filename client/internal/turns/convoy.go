@@ -28,7 +28,8 @@ func (q *Queues) follow(t *Turn) bool {
 	if len(busy) < 2 {
 		return false
 	}
-	if t.convoy = q.convoys[hash]; t.convoy != nil {
+	t.convoy = q.convoys[hash]
+	if t.convoy != nil {
 		t.follows = t.convoy.followers.PushBack(t)
 		return true
 	}

@@ -90,7 +90,8 @@ func packExactly[V any](f *Format, body []byte, value, decoded *V, retyped error
 		return e, err
 	}
 	lost, retyped := compare.Values(value, decoded, f.LossyFields)
-	if repairs, err = exact.Diff(value, decoded, f.LossyFields); len(repairs) > 0 {
+	repairs, err = exact.Diff(value, decoded, f.LossyFields)
+	if len(repairs) > 0 {
 		err = errors.New("a time has a zone that its name does not give back")
 	}
 	return e, cmp.Or(lost, retyped, err)

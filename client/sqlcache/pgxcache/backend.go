@@ -35,7 +35,8 @@ func (b *backend) send(ctx context.Context, sql string, args []any) (driver.Rows
 		return nil, err
 	}
 	b.last = &sentRows{rows: rows, fields: slices.Clone(rows.FieldDescriptions())}
-	if b.last.isAhead = rows.Next(); rows.Err() != nil {
+	b.last.isAhead = rows.Next()
+	if rows.Err() != nil {
 		return nil, rows.Err()
 	}
 	return b.last, nil
@@ -61,7 +62,8 @@ func (r *sentRows) Next(values []driver.Value) error {
 		return cmp.Or(r.rows.Err(), io.EOF)
 	}
 	for i, raw := range r.rows.RawValues() {
-		if values[i] = raw; raw == nil {
+		values[i] = raw
+		if raw == nil {
 			values[i] = nil
 		}
 	}

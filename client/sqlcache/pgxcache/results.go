@@ -97,7 +97,8 @@ func (h *hitFeed) CommandTag() pgconn.CommandTag {
 
 // TypeMap leaves the map to the program, which may keep or change it.
 func (h *hitFeed) TypeMap() *pgtype.Map {
-	if h.isTypeMapPooled = false; h.types == nil {
+	h.isTypeMapPooled = false
+	if h.types == nil {
 		h.types = pgtype.NewMap()
 	}
 	return h.types

@@ -64,7 +64,8 @@ func (p *parameters) prepare(ctx context.Context, conn *pgx.Conn, r request) (ar
 		return r.args, nil, nil
 	}
 	if types := p.types.Load(); types != nil {
-		if args, invalid = r.encodable(conn, types); invalid == nil {
+		args, invalid = r.encodable(conn, types)
+		if invalid == nil {
 			return args, nil, nil
 		}
 	}

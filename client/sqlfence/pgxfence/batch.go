@@ -34,11 +34,13 @@ func (f *Fence) Batch(queue func(*pgx.Batch)) client.WriteFunc {
 			batch := f.checkBatch(in, f.check.Must, &good)
 			queue(batch)
 			result = conn.SendBatch(ctx, batch).Close()
-			if sent = good == int64(len(in.Guards())); sent {
+			sent = good == int64(len(in.Guards()))
+			if sent {
 				return tx, nil
 			}
 			// The server has skipped the statements behind the check. The usual way finds the reason.
-			if rollback(tx); conn.IsClosed() {
+			rollback(tx)
+			if conn.IsClosed() {
 				return nil, beginError(result)
 			}
 			return f.begin(ctx, conn, in)

@@ -68,7 +68,8 @@ func (s *connState) nextTx(ctx context.Context, conn *pgx.Conn) (_ *batchTx, err
 		}
 		s.closed = tx
 	}
-	if tx, s.open = s.open, nil; tx == nil {
+	tx, s.open = s.open, nil
+	if tx == nil {
 		if tx, err = conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: nothing.BeginQuery}); err != nil {
 			return nil, err
 		}

@@ -91,7 +91,8 @@ func (x *Index) set(hash, number uint64) {
 // Delete makes a key's row void.
 func (x *Index) Delete(hash uint64) {
 	before := len(x.rows)
-	if delete(x.rows, uint32(hash>>32)); len(x.rows) < before {
+	delete(x.rows, uint32(hash>>32))
+	if len(x.rows) < before {
 		x.removed(1)
 	}
 }
@@ -129,7 +130,8 @@ func (x *Index) Prune(pause func()) {
 		if _, exists := x.tier.number(low); !exists && x.rows[high] == low {
 			x.Delete(uint64(high) << 32)
 		}
-		if seen++; seen%entriesPerPause == 0 {
+		seen++
+		if seen%entriesPerPause == 0 {
 			pause()
 		}
 	}
@@ -140,7 +142,8 @@ func (x *Index) Numbers(pause func()) []uint64 {
 	numbers := make([]uint64, 0, len(x.rows))
 	for _, low := range x.rows {
 		if number, exists := x.tier.number(low); exists {
-			if numbers = append(numbers, number); len(numbers)%entriesPerPause == 0 {
+			numbers = append(numbers, number)
+			if len(numbers)%entriesPerPause == 0 {
 				pause()
 			}
 		}

@@ -7,7 +7,8 @@ func (x *Index) Each(pause func(), f func(high uint32, number uint64)) {
 		if number, exists := x.tier.number(low); exists {
 			f(high, number)
 		}
-		if seen++; seen%entriesPerPause == 0 {
+		seen++
+		if seen%entriesPerPause == 0 {
 			pause()
 		}
 	}

@@ -59,7 +59,8 @@ func (t *Tier) enqueue(r *request, limit time.Duration) bool {
 	}
 	t.stats.Reads += uint64(len(r.numbers))
 	for i, number := range r.numbers {
-		if r.rows[i] = bytes.Clone(v.buffered(number)); r.rows[i] == nil {
+		r.rows[i] = bytes.Clone(v.buffered(number))
+		if r.rows[i] == nil {
 			r.missing++
 		}
 	}
@@ -152,16 +153,19 @@ func (v *volume) nextRead() (r *request, place int, number uint64) {
 			v.queued.Wait()
 		}
 		r, v.queue[0] = v.queue[0], nil
-		if v.queue = v.queue[1:]; r.missing == 0 {
+		v.queue = v.queue[1:]
+		if r.missing == 0 {
 			continue // it has expired
 		}
 		for r.next < len(r.rows) && r.rows[r.next] != nil {
 			r.next++
 		}
-		if place = r.next; place == len(r.rows) {
+		place = r.next
+		if place == len(r.rows) {
 			continue // the others were in the buffer
 		}
-		if r.next++; r.next < len(r.rows) {
+		r.next++
+		if r.next < len(r.rows) {
 			v.queue = append(v.queue, r)
 			v.queued.Signal()
 		}

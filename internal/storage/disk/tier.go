@@ -109,7 +109,8 @@ func (t *Tier) switchOn(former Contents, restore func()) error {
 	go v.run(former, opened)
 	select {
 	case <-opened:
-		if v.reopening.Store(false); isClosed(v.off) {
+		v.reopening.Store(false)
+		if isClosed(v.off) {
 			return v.fault
 		}
 		if restore != nil {

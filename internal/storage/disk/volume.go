@@ -181,7 +181,8 @@ func (v *volume) dropFile() (dropped bool) {
 	v.written, v.bytes = v.written[1:], v.bytes-f.Bytes
 	t.mu.Unlock()
 	// A Prune looks at all entries, so it waits for a part of them to be dropped.
-	if v.unpruned += int64(f.To - f.From); v.unpruned > indexed/32 {
+	v.unpruned += int64(f.To - f.From)
+	if v.unpruned > indexed/32 {
 		v.unpruned = 0
 		t.user.Prune()
 	}

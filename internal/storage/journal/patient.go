@@ -41,7 +41,8 @@ func (p *patientFS) repeat(try func() error) {
 func (p *patientFS) report(change int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.failing += change; err != nil || p.failing == 0 {
+	p.failing += change
+	if err != nil || p.failing == 0 {
 		p.trouble(err)
 	}
 }

@@ -35,7 +35,8 @@ func (c *Cache) trim(i int, within Within) error {
 	for more := true; more; { // otherwise only puts make the index shrink, and there may be no more
 		if err := within(i, func(p *Partition) {
 			x := &p.index
-			if more = p.excess() > 0 && (x.wanted() < x.high || x.changing() && x.shrinking); more {
+			more = p.excess() > 0 && (x.wanted() < x.high || x.changing() && x.shrinking)
+			if more {
 				p.resizeIndex()
 				p.publish()
 			}
@@ -84,7 +85,8 @@ func (c *Cache) relieve(i int, within Within) error {
 			break
 		}
 		err = within(i, func(p *Partition) {
-			if wants = p.accept(); wants {
+			wants = p.accept()
+			if wants {
 				look(p)
 			}
 		})

@@ -73,7 +73,8 @@ func (x *index) init(mem, slots []byte, budget int) {
 	shared := uint8(0)
 	for x.width = 6; x.width <= 7; x.width++ {
 		x.tagBits = 8*x.width - x.atBits
-		if shared = max(want, x.tagBits) - x.tagBits; shared <= 2 {
+		shared = max(want, x.tagBits) - x.tagBits
+		if shared <= 2 {
 			break
 		}
 	}

@@ -153,7 +153,8 @@ func getTime(b []byte) int64 {
 }
 
 func putTime(b []byte, t int64) {
-	if t >>= expiryShift; t == 0 {
+	t >>= expiryShift
+	if t == 0 {
 		t = -1 // 0 is never
 	}
 	binary.LittleEndian.PutUint16(b, uint16(t))
@@ -180,7 +181,8 @@ func (r record) touch(now int64) {
 	if marks&maxUse < maxUse {
 		marks++
 	}
-	if marks |= isFetched; marks != r[offMarks] {
+	marks |= isFetched
+	if marks != r[offMarks] {
 		r[offMarks] = marks
 	}
 	if steps := uint32(now>>timeShift) & stepsMask; r.steps(offAccessed) != steps {

@@ -64,7 +64,8 @@ func writeFrames(f *os.File, fill func(write func(frame []byte) error) error) er
 		buf = binary.BigEndian.AppendUint32(buf[:0], uint32(len(frame)))
 		buf = append(binary.BigEndian.AppendUint32(buf, crc32.Checksum(frame, castagnoli)), frame...)
 		n, err := f.Write(buf)
-		if unsynced += n; err == nil && unsynced >= syncEvery {
+		unsynced += n
+		if err == nil && unsynced >= syncEvery {
 			unsynced, err = 0, f.Sync()
 		}
 		return err
@@ -127,7 +128,8 @@ func (r *Reader) Read() ([]byte, error) {
 		return nil, err
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
-	if r.left -= frameHead + n; r.left < 0 {
+	r.left -= frameHead + n
+	if r.left < 0 {
 		return nil, fmt.Errorf("%w: it is truncated", errDamaged)
 	}
 	r.frame = slices.Grow(r.frame[:0], int(n))[:n]

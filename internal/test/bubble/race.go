@@ -20,13 +20,15 @@ var running struct {
 func protect() (release func()) {
 	running.Lock()
 	defer running.Unlock()
-	if running.bubbles++; running.bubbles == 1 {
+	running.bubbles++
+	if running.bubbles == 1 {
 		running.procs = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		running.Lock()
 		defer running.Unlock()
-		if running.bubbles--; running.bubbles == 0 {
+		running.bubbles--
+		if running.bubbles == 0 {
 			runtime.GOMAXPROCS(running.procs)
 		}
 	}

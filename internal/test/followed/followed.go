@@ -87,7 +87,8 @@ func (w *World) Exec(statements string) {
 
 // Client returns a client of the node. Without a namespace, it gets that of the mapping.
 func (w *World) Client(o client.Options) *client.Client {
-	if o.Addr, o.RequestTimeout = w.Node.Listen, 10*time.Second; o.Namespace == "" {
+	o.Addr, o.RequestTimeout = w.Node.Listen, 10*time.Second
+	if o.Namespace == "" {
 		o.Namespace = Namespace
 	}
 	o.MaxWait = cmp.Or(o.MaxWait, time.Minute) // so that first reads wait for their derivations on a busy machine
@@ -132,7 +133,8 @@ func (w *World) Start(flags ...string) *World {
 	require.NoError(w.t, cmd.Start())
 	w.follower = cmd
 	w.t.Cleanup(func() {
-		if kill(cmd); w.t.Failed() {
+		kill(cmd)
+		if w.t.Failed() {
 			w.t.Log(&log)
 		}
 		require.NotContains(w.t, log.String(), "DATA RACE")

@@ -51,7 +51,8 @@ func (c *Cluster) Add(o Options) {
 	if i > 0 {
 		flags = append(flags, "--join", flagIn(c.with[0].Flags, "--cluster"))
 	}
-	if o.Flags = flags; o.DataDir == "" {
+	o.Flags = flags
+	if o.DataDir == "" {
 		o.DataDir = DataDir(c.t)
 	}
 	c.with, c.Nodes = append(c.with, o), append(c.Nodes, nil)

@@ -32,7 +32,8 @@ func flushDoubt(r *run, rng *rand.Rand) bool {
 // restartDatabase kills PostgreSQL, which keeps its logged commits and loses its open transactions and locks.
 func restartDatabase(r *run, _ *rand.Rand) bool {
 	r.timeline.fault("the database is killed")
-	if r.must(r.postgres.Crash()); r.mariaDB != nil {
+	r.must(r.postgres.Crash())
+	if r.mariaDB != nil {
 		r.must(r.mariaDB.server.Crash())
 	}
 	r.timeline.fault("the database is up")

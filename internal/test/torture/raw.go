@@ -122,7 +122,8 @@ func (r *run) loadLeased(leases []lease) versions {
 	}
 	rows, doubts := make([]*row, len(leases)), map[uint32]uint64{}
 	for i, l := range leases {
-		if rows[i] = l.row; l.doubt > 0 {
+		rows[i] = l.row
+		if l.doubt > 0 {
 			doubts[l.row.shard] = max(doubts[l.row.shard], l.doubt)
 		}
 	}

@@ -107,7 +107,8 @@ func (r *run) play() {
 	}
 	var faults []fault
 	for _, l := range lanesOf(r) {
-		if l.faults = slices.DeleteFunc(l.faults, func(f fault) bool { return !r.selects(f.name) }); len(l.faults) == 0 {
+		l.faults = slices.DeleteFunc(l.faults, func(f fault) bool { return !r.selects(f.name) })
+		if len(l.faults) == 0 {
 			continue
 		}
 		faults = append(faults, l.faults...)

@@ -55,13 +55,15 @@ type violations struct {
 func (vs *violations) add(v *violation) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
-	if vs.reads++; v.repeated {
+	vs.reads++
+	if v.repeated {
 		return
 	}
 	if vs.values == nil {
 		vs.values = map[string]int64{}
 	}
-	if vs.values[v.kind()]++; vs.values[v.kind()] <= printedOfKind {
+	vs.values[v.kind()]++
+	if vs.values[v.kind()] <= printedOfKind {
 		vs.unprinted = append(vs.unprinted, v)
 	}
 }

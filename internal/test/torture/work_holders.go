@@ -102,11 +102,13 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 		f, a := pick(rng, r.intent, r.lease), pick(rng, r.apps...)
 		t := target{rows: []*row{pick(rng, f.rows[f.tagged:]...)}}
 		row := t.rows[0]
-		if h.read(row, false); !h.read(row, false) {
+		h.read(row, false)
+		if !h.read(row, false) {
 			return
 		}
 		fate := fates[done%len(fates)]
-		if done++; done%10 == 0 {
+		done++
+		if done%10 == 0 {
 			fate = holderKilled
 			r.must(h.cmd.Process.Kill())
 			_, h = h.cmd.Wait(), nil // it reports the kill
@@ -132,7 +134,8 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 				in.acknowledged("Invalidate of a key with a copy")
 			}
 		}
-		if r.figures.add(fate, 1); h != nil {
+		r.figures.add(fate, 1)
+		if h != nil {
 			h.read(row, fate == holderCutOff)
 			r.sleep(time.Duration(rng.Int64N(int64(shard.NearWait))))
 			h.read(row, false) // with a later lease

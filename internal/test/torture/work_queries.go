@@ -53,7 +53,8 @@ func queryWriter(r *run, rng *rand.Rand) func() {
 	}
 	read := func(row *row) {
 		before := loads.Load()
-		if pick(rng, r.apps...).readFrom(pick(rng, caches...), cachedQueries, row); loads.Load() == before {
+		pick(rng, r.apps...).readFrom(pick(rng, caches...), cachedQueries, row)
+		if loads.Load() == before {
 			r.figures.add(queryHits, 1)
 		}
 	}

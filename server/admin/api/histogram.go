@@ -39,7 +39,8 @@ func (h Histogram) Add(other Histogram) Histogram {
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	since := Histogram{SumSeconds: h.SumSeconds - earlier.SumSeconds}
 	for i, n := range earlier.Buckets {
-		if since.Buckets[i] = h.Buckets[i] - n; since.Buckets[i] < 0 {
+		since.Buckets[i] = h.Buckets[i] - n
+		if since.Buckets[i] < 0 {
 			return h
 		}
 	}

@@ -26,7 +26,8 @@ func flushes(o *api.Overview) (n int64, sender string) {
 	var most int64
 	for _, m := range reporting(o) {
 		f := m.Report.Flushed
-		if n += f.Count; f.Count > most && f.By != "" {
+		n += f.Count
+		if f.Count > most && f.By != "" {
 			most, sender = f.Count, fmt.Sprintf(" %s got its last flush from %s.", m.ID, f.By)
 		}
 	}

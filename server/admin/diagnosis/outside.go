@@ -57,7 +57,8 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
 	}
 	add(o, "database", foundHarms(o, out))
-	if out.Unfenced = out.Fence == FenceAbsent && hasFollower(o); !out.Unfenced {
+	out.Unfenced = out.Fence == FenceAbsent && hasFollower(o)
+	if !out.Unfenced {
 		add(o, "fence", fenceTable(out))
 	}
 	add(o, "fence", sharing(out))

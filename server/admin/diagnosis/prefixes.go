@@ -27,7 +27,8 @@ func LargestPrefixes(all []api.PrefixMemory, limit int) []api.PrefixMemory {
 		if !named {
 			size = rest
 		}
-		if rest -= size; size > 0 {
+		rest -= size
+		if size > 0 {
 			largest = append(largest, api.PrefixMemory{Prefix: name, Bytes: size, Share: float64(size) / float64(total)})
 		}
 	}

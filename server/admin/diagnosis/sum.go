@@ -116,7 +116,8 @@ func WorstBlocked(keys []api.Blocked) []api.Blocked {
 	})
 	worst, kinds := []api.Blocked{}, make(map[string]int)
 	for _, k := range keys {
-		if kinds[k.By]++; kinds[k.By] <= maxBlocked {
+		kinds[k.By]++
+		if kinds[k.By] <= maxBlocked {
 			worst = append(worst, k)
 		}
 	}

@@ -71,7 +71,8 @@ func unfollowed(o *api.Overview) (all findings) {
 		default:
 			continue
 		}
-		if all = append(all, f); len(all) == maxUnfollowed {
+		all = append(all, f)
+		if len(all) == maxUnfollowed {
 			break
 		}
 	}

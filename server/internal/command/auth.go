@@ -100,7 +100,8 @@ func (e *executor) followUsers() bool {
 		return true
 	}
 	was, name, user := a.login, e.userName(), a.user
-	if a.table = t; user != nil {
+	a.table = t
+	if user != nil {
 		user = t.Renew(user)
 	}
 	a.setUser(user)
@@ -122,7 +123,8 @@ func (e *executor) logIn(buf []byte) (used int, state transport.State) {
 	}
 	if p := a.pending; p != nil {
 		a.pending = nil
-		if e.endLogin(p.user, p.early); a.failures == maxFailedLogins {
+		e.endLogin(p.user, p.early)
+		if a.failures == maxFailedLogins {
 			e.refuse(protocol.CloseNoLogin)
 			return 0, transport.Close
 		}
@@ -163,7 +165,8 @@ func (e *executor) beginLogin(attempt access.Attempt) bool {
 	node.background.Go(func() {
 		defer cancel()
 		p.user = node.Users.LogIn(ctx, attempt)
-		if node.Stats.Logins.Add(1); p.user == nil {
+		node.Stats.Logins.Add(1)
+		if p.user == nil {
 			node.Stats.FailedLogins.Add(1)
 		}
 		p.done.Store(true)

@@ -24,7 +24,8 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 		e.peerResult.covered = route.NewShards(e.node.Forwarder.Shards)
 		// After an error, the node that forwarded the request sees which shards are missing.
 		token, _ := local(&e.owner, e.at.Now, e.peerResult.covered.Add)
-		if e.peerResult.number = uint64(token); req.Verb == protocol.VerbLP {
+		e.peerResult.number = uint64(token)
+		if req.Verb == protocol.VerbLP {
 			e.node.passHold(&e.owner, &req.Echo)
 			e.peerResult.number = uint64(req.Echo.HoldMillis)
 		}

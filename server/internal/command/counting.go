@@ -108,7 +108,8 @@ func (e *executor) executeSampled(req *protocol.Request) (whole bool) {
 	if e.peerResult == nil {
 		e.timing = stats.Timing{Since: e.at.Now, Weight: weight, Verb: req.Verb}
 	}
-	if whole = e.executeAgain(req); whole {
+	whole = e.executeAgain(req)
+	if whole {
 		e.node.Stats.Latencies.Replied(e.takeTiming())
 	}
 	e.node.Stats.Sampler.AddKeys(e.at.Now, req, weight, e.node.Forwarder.Routes)

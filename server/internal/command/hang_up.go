@@ -34,7 +34,8 @@ func (e *executor) disconnected(rest []byte, at clock.Reading) {
 	for owed, more := e.conn.Paused() || e.room.delayed, true; more; {
 		n, status := e.parser.Next(rest)
 		req := e.parser.Request()
-		if more = status == protocol.Ready || status == protocol.Bad; more {
+		more = status == protocol.Ready || status == protocol.Bad
+		if more {
 			e.releaseLease(req, at)
 		} else if req, ok := e.parser.Unfinished(rest[n:]); ok {
 			e.releaseLease(req, at)

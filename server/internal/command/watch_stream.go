@@ -31,7 +31,8 @@ func (c *clientConn) Stream(nc net.Conn) error {
 func (c *clientConn) writeLines(nc net.Conn) error {
 	var lines []byte
 	for more := true; more; {
-		if lines, more = c.watcher.Next(lines); len(lines) == 0 {
+		lines, more = c.watcher.Next(lines)
+		if len(lines) == 0 {
 			continue
 		}
 		if !c.followUsers() || c.auth.rightsOn(nil)&access.Administer == 0 {

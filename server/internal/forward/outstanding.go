@@ -84,7 +84,8 @@ type awaitable struct {
 
 // begin counts a request, and reports whether it is the only one.
 func (a *awaitable) begin() (first bool) {
-	if first = a.requests.Add(1) == 1; first && a.awaited.Load() {
+	first = a.requests.Add(1) == 1
+	if first && a.awaited.Load() {
 		a.awaited.Store(false)
 	}
 	return first
@@ -92,7 +93,8 @@ func (a *awaitable) begin() (first bool) {
 
 // end counts a reply, and returns how many are left. The last one notifies a connection that waits.
 func (a *awaitable) end(queue interface{ Notify() }) (left int32) {
-	if left = a.requests.Add(-1); left == 0 && a.awaited.Load() {
+	left = a.requests.Add(-1)
+	if left == 0 && a.awaited.Load() {
 		queue.Notify()
 	}
 	return left

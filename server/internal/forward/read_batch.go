@@ -106,7 +106,8 @@ func (c *Conn) LeaveGap(req *protocol.Request, raw, key []byte, hash uint64, nod
 		g.quiet, g.ask = req.Echo.Quiet, raw
 	}
 	g.ask = call.add(len(b.gaps), &g)
-	if b.gaps = append(b.gaps, g); len(b.gaps) == maxGaps || len(call.request) >= maxCallBytes {
+	b.gaps = append(b.gaps, g)
+	if len(b.gaps) == maxGaps || len(call.request) >= maxCallBytes {
 		c.SendReads()
 	}
 }
@@ -123,7 +124,8 @@ func (b *readBatch) callTo(node string, verb protocol.Verb) *readCall {
 		}
 	}
 	n := len(b.calls)
-	if b.calls = slices.Grow(b.calls, 1)[:n+1]; b.calls[n] == nil {
+	b.calls = slices.Grow(b.calls, 1)[:n+1]
+	if b.calls[n] == nil {
 		c := &readCall{batch: b}
 		c.done = func(reply []byte, _ bool, err error) { b.replied(c, reply, err) }
 		b.calls[n] = c
@@ -155,7 +157,8 @@ func (b *readBatch) size() int { return len(b.text) + 128*len(b.gaps) }
 
 // replied gets the result of a first call. It does not block.
 func (b *readBatch) replied(c *readCall, reply []byte, err error) {
-	if c.size, c.err = len(reply), err; err == nil && b.outstanding.window.admit(len(reply), b.node.Budget) {
+	c.size, c.err = len(reply), err
+	if err == nil && b.outstanding.window.admit(len(reply), b.node.Budget) {
 		c.fillGaps(reply)
 	}
 	if b.timing.Weight > 0 {

@@ -58,7 +58,8 @@ func (s *readStream) run() {
 		s.node.Budget.Add(-s.reserved)
 		s.reserved = 0
 		s.learn(round)
-		if s.next = s.compose(s.next); s.next == len(s.gaps) {
+		s.next = s.compose(s.next)
+		if s.next == len(s.gaps) {
 			return
 		}
 		s.dropReplies(s.next)
@@ -111,7 +112,8 @@ func (s *readStream) ask() []*readCall {
 		replies.Add(1)
 		c.done = func(reply []byte, _ bool, err error) {
 			defer replies.Done()
-			if c.size, c.err = len(reply), err; err == nil && (i == 0 || room.Add(-int64(c.size))+int64(c.size) > 0) {
+			c.size, c.err = len(reply), err
+			if err == nil && (i == 0 || room.Add(-int64(c.size))+int64(c.size) > 0) {
 				c.fillGaps(reply)
 			}
 		}
@@ -133,7 +135,8 @@ func (s *readStream) plan(most int) (round []*readCall) {
 		node := s.place(i).Node.ID
 		n := slices.IndexFunc(round, func(c *readCall) bool { return c.node == node && c.verb == g.verb && len(c.gaps) < s.keysPerCall })
 		if n < 0 {
-			if n = len(round); n == most {
+			n = len(round)
+			if n == most {
 				break
 			}
 			round = append(round, &readCall{batch: s.readBatch, node: node, verb: g.verb})

@@ -27,7 +27,8 @@ func windowSize(budget *reply.Budget) int { return 4 * budget.Batch() }
 
 // open begins the next window. Nothing is under way.
 func (w *window) open() {
-	if w.charged = 0; w.received.Load() > 0 {
+	w.charged = 0
+	if w.received.Load() > 0 {
 		w.received.Store(0)
 		w.expected = max(int(w.largest.Swap(0)), w.expected/8)
 	}

@@ -49,7 +49,8 @@ func (t *Table) beat() {
 	defer t.mu.Unlock()
 	p := &t.pauses
 	p.upTo(t.config.Clock())
-	if p.watching = p.waits > 0; p.watching {
+	p.watching = p.waits > 0
+	if p.watching {
 		p.timer.Reset(beatEvery)
 	}
 }

@@ -42,7 +42,8 @@ func (t *Certificates) Open(user string, end time.Time) *CertificateUse {
 	defer t.mu.Unlock()
 	use := t.uses[c]
 	if use == nil {
-		if use = new(CertificateUse); t.uses == nil {
+		use = new(CertificateUse)
+		if t.uses == nil {
 			t.uses = make(map[api.Certificate]*CertificateUse)
 		}
 		t.uses[c] = use

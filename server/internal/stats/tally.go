@@ -44,7 +44,8 @@ func (t *Tally) Flush() {
 		return
 	}
 	t.To.commands[t.verb][t.outcome].Add(t.n)
-	if t.n = 0; t.verb == protocol.VerbMG {
+	t.n = 0
+	if t.verb == protocol.VerbMG {
 		move(&t.values, &t.To.MetaFound.Values)
 		move(&t.stale, &t.To.MetaFound.Stale)
 		move(&t.stubs, &t.To.MetaFound.Stubs)

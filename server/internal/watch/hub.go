@@ -65,7 +65,8 @@ func ParseKinds(args [][]byte) (kinds Kinds, ok bool) {
 	for _, arg := range args {
 		known := false
 		for _, w := range watchWords {
-			if known = protocol.IsWord(arg, w.word); known {
+			known = protocol.IsWord(arg, w.word)
+			if known {
 				kinds |= w.kind
 				break
 			}

@@ -30,7 +30,8 @@ func (h *Hub) Trace(to io.Writer, log *slog.Logger) <-chan struct{} {
 		defer close(done)
 		var lines []byte
 		for more := true; more; {
-			if lines, more = w.Next(lines); len(lines) > 0 {
+			lines, more = w.Next(lines)
+			if len(lines) > 0 {
 				_, _ = to.Write(lines) // an error cannot be reported anywhere
 			}
 		}

@@ -81,7 +81,8 @@ func (h *keyHasher) start(s *statement, scope keyScope) {
 // argument writes a type and a value. lib/pq gets only the types of driver.Value, but pgx takes any.
 func (w *writer) argument(v reflect.Value, depth int) {
 	const maxDepth = 8
-	if w.failed = w.failed || depth == maxDepth; w.failed || !v.IsValid() {
+	w.failed = w.failed || depth == maxDepth
+	if w.failed || !v.IsValid() {
 		w.text("")
 		return
 	}
@@ -89,7 +90,8 @@ func (w *writer) argument(v reflect.Value, depth int) {
 	w.text(v.Type().PkgPath())
 	kind := v.Kind()
 	isNil := (kind == reflect.Pointer || kind == reflect.Interface || kind == reflect.Slice) && v.IsNil()
-	if w.flag(isNil); isNil {
+	w.flag(isNil)
+	if isNil {
 		return
 	}
 	switch arg := v.Interface().(type) {
@@ -102,7 +104,8 @@ func (w *writer) argument(v reflect.Value, depth int) {
 		}
 		value, err := arg.Value()
 		w.failed = err != nil
-		if w.argument(reflect.ValueOf(value), depth+1); kind == reflect.Struct || kind == reflect.Pointer || kind == reflect.Map {
+		w.argument(reflect.ValueOf(value), depth+1)
+		if kind == reflect.Struct || kind == reflect.Pointer || kind == reflect.Map {
 			return
 		}
 	}

@@ -81,7 +81,8 @@ func Query[Row any](ctx context.Context, l *Load, text string, args []any, run R
 		return nil, r.Close()
 	}
 	l.mu.Lock()
-	if ended = l.open == nil; !ended {
+	ended = l.open == nil
+	if !ended {
 		l.open[r] = true
 	}
 	l.mu.Unlock()
@@ -199,7 +200,8 @@ func (r *Rows[Row]) keep(row Row, bytes int) {
 		l.results = append(l.results, r.kept)
 		l.noteStatement(r.digest, true)
 	}
-	if l.keptBytes += bytes; l.keptBytes <= maxKeptBytes {
+	l.keptBytes += bytes
+	if l.keptBytes <= maxKeptBytes {
 		r.kept.rows = append(r.kept.rows, row)
 	}
 }

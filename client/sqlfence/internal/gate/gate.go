@@ -326,7 +326,8 @@ func (g *Gate) dispatch(size int) {
 		}
 		for e := l.waiting.Front(); e != nil && depth > 0; {
 			p := e.Value.(*place)
-			if e = e.Next(); p.root.planned < plan && p.root.repeatable && !p.root.left && depth < size {
+			e = e.Next()
+			if p.root.planned < plan && p.root.repeatable && !p.root.left && depth < size {
 				p.root.again = true
 				g.dequeue(p)
 			}

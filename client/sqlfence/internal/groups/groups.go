@@ -218,7 +218,8 @@ func (g *group[K, V]) add(s *Statement, id K, deadline time.Time) {
 	}
 	g.ids = append(g.ids, id)
 	g.waiting++
-	if g.filled += s.share(); g.filled > 0.999 { // the shares are rounded
+	g.filled += s.share()
+	if g.filled > 0.999 { // the shares are rounded
 		g.filled = 1
 		close(g.full)
 	}

@@ -55,7 +55,8 @@ func (h *health) status(now time.Time) (_ scope.Place, probe bool) {
 	if h.failures < maxFailures {
 		return scope.OnReplica, false
 	}
-	if probe = !h.probing && !now.Before(h.nextProbe); probe {
+	probe = !h.probing && !now.Before(h.nextProbe)
+	if probe {
 		h.probing = true
 	}
 	return h.cause, probe

@@ -157,7 +157,8 @@ func (r *replica[C]) run(ctx context.Context, wanted position, job Job[C]) (resu
 	if result != nil && ctx.Err() != nil {
 		return nil, ctx.Err() // not even a missing row is confirmed
 	}
-	if replicaErr = r.blame(watched, tx, result); replicaErr != nil {
+	replicaErr = r.blame(watched, tx, result)
+	if replicaErr != nil {
 		return nil, replicaErr
 	}
 	return result, confirm(ctx)

@@ -170,7 +170,8 @@ func (s *Set[C]) pick(log *slog.Logger) (*replica[C], scope.Place) {
 	usable := few[:0]
 	place := scope.Failed
 	for _, r := range *s.replicas.Load() {
-		if place = r.status(log); place == scope.OnReplica {
+		place = r.status(log)
+		if place == scope.OnReplica {
 			usable = append(usable, r)
 		}
 	}

@@ -43,10 +43,12 @@ func (m *member) shareAuthFile(ctx context.Context) {
 			return
 		}
 		err := m.shareOnce(ctx)
-		if retry = nil; err == nil || ctx.Err() != nil {
+		retry = nil
+		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if retry = time.After(shareRetry); err.Error() != logged {
+		retry = time.After(shareRetry)
+		if err.Error() != logged {
 			logged = err.Error()
 			m.log.Warn("cannot share the users of --auth-file with other nodes; retrying", "error", err)
 		}

@@ -77,7 +77,8 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		m.log.Warn("cannot save the values; the next start is cold", "error", err)
 		return
 	}
-	if m.KeepSession(mark); !hasValues {
+	m.KeepSession(mark)
+	if !hasValues {
 		return
 	}
 	m.log.Info("saved the values for the next start", "in_memory", saved.Values, "on_disk", saved.Rows, "took", time.Since(began).Round(time.Millisecond))

@@ -29,7 +29,8 @@ func (b *batch) flush(reason string, prefixes []string) {
 	if len(prefixes) == 0 {
 		return
 	}
-	if b.prefixes = distinct(append(b.prefixes, prefixes...)); reason != "" {
+	b.prefixes = distinct(append(b.prefixes, prefixes...))
+	if reason != "" {
 		b.reasons = distinct(append(b.reasons, reason))
 	}
 }

@@ -53,7 +53,8 @@ func (c *Changes) Cascade(sources []mapping.Typed, images []Row) {
 		}
 		from := len(*names)
 		lacking := slices.ContainsFunc(images, func(image Row) bool { return !c.addNames(names, s, image) })
-		if *names = (*names)[:from+len(distinct((*names)[from:]))]; !lacking {
+		*names = (*names)[:from+len(distinct((*names)[from:]))]
+		if !lacking {
 			continue
 		}
 		c.Flush("", s.Prefixes)
@@ -106,7 +107,8 @@ func (c *Changes) Key(key string) {
 
 // KeyOnce is Key for one that many rows have.
 func (c *Changes) KeyOnce(key string) {
-	if c.await(); c.session.Trace != nil || !slices.Contains(c.open.keys, key) {
+	c.await()
+	if c.session.Trace != nil || !slices.Contains(c.open.keys, key) {
 		c.Key(key)
 	}
 }

@@ -76,7 +76,8 @@ func (f *Follower) Run(ctx context.Context) error {
 		life, end := context.WithCancelCause(ctx)
 		end(s.run(life, end))
 		err := context.Cause(life)
-		if alone = s.following && !s.beats.anyForeign(); s.following {
+		alone = s.following && !s.beats.anyForeign()
+		if s.following {
 			logged, followed, pause = "", true, minBackoff
 		}
 		switch text := render.OneLine(errors.New(neterror.Text(err))); {

@@ -63,7 +63,8 @@ func (m *Mapping) Describe(database string, flushing []string) api.Mapping {
 	described := api.Mapping{Namespace: m.Namespace, Prefixes: m.Prefixes(), Database: database}
 	var rules []string
 	for _, s := range m.Installed(flushing) {
-		if rules = append(rules, s.String()); s.Tag != "" {
+		rules = append(rules, s.String())
+		if s.Tag != "" {
 			described.Tagged = distinct(append(described.Tagged, s.Prefixes...))
 		}
 	}

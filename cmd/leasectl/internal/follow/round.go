@@ -53,7 +53,8 @@ func (s *session) confirm(ctx context.Context, r *round) error {
 func (s *session) invalidate(ctx context.Context, b *batch) error {
 	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
 	defer cancel()
-	if b.tags = distinct(b.tags); len(b.tags) > maxTags {
+	b.tags = distinct(b.tags)
+	if len(b.tags) > maxTags {
 		b.tags = nil
 		b.flush("", b.tagged)
 	}

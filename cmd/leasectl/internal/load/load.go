@@ -73,7 +73,8 @@ func (p Plan) Run(ctx context.Context, request func() error) *Result {
 		})
 	}
 	workers.Wait()
-	if r.Took = time.Since(start); ctx.Err() == nil {
+	r.Took = time.Since(start)
+	if ctx.Err() == nil {
 		r.Took = max(r.Took, p.Duration)
 	}
 	return r

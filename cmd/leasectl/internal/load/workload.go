@@ -102,7 +102,8 @@ func (t *Traffic) batches() iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		var keys []string
 		for n := range t.w.Keys {
-			if keys = append(keys, t.key(n)); len(keys) == 100 || len(keys)*t.w.Size >= 1<<20 || n == t.w.Keys-1 {
+			keys = append(keys, t.key(n))
+			if len(keys) == 100 || len(keys)*t.w.Size >= 1<<20 || n == t.w.Keys-1 {
 				if !yield(keys) {
 					return
 				}

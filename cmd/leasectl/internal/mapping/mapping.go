@@ -114,7 +114,8 @@ func (r *Rule) compile(namespace string) (err error) {
 	if r.pattern, err = newPattern(namespace, r.Key); err != nil || r.Ignore {
 		return err
 	}
-	if r.Format = cmp.Or(r.Format, FormatRows); !slices.Contains([]string{FormatRows, FormatDocument, FormatBytes}, r.Format) {
+	r.Format = cmp.Or(r.Format, FormatRows)
+	if !slices.Contains([]string{FormatRows, FormatDocument, FormatBytes}, r.Format) {
 		return fmt.Errorf("unknown format %q: use rows, document or bytes", r.Format)
 	}
 	if !slices.Contains([]string{"", "all", "some"}, r.JSONKeys) {
@@ -130,7 +131,8 @@ func (r *Rule) compile(namespace string) (err error) {
 	}
 	used := false
 	r.SQL(func(name string) string {
-		if used = true; !slices.Contains(r.pattern.names, name) {
+		used = true
+		if !slices.Contains(r.pattern.names, name) {
 			err = fmt.Errorf("the query has {%s}, but the key does not", name)
 		}
 		return ""

@@ -97,11 +97,13 @@ func newCell(dialect database.Dialect, sqlType string, value any) cell {
 			c.kind, c.text = kindDouble, strconv.FormatFloat(v, 'g', -1, 64)
 		}
 	case time.Time:
-		if c.text = v.Format(time.RFC3339Nano); c.kind != kindInstant {
+		c.text = v.Format(time.RFC3339Nano)
+		if c.kind != kindInstant {
 			c.kind = kindWallClock
 		}
 	case []byte:
-		if c.text = string(v); dialect == database.SQLite && c.kind != kindJSON { // any of its columns can hold a blob
+		c.text = string(v)
+		if dialect == database.SQLite && c.kind != kindJSON { // any of its columns can hold a blob
 			c.kind = kindBytes
 		}
 	default:

@@ -83,7 +83,8 @@ func (j *Job) compare(ctx context.Context, keys [][]byte) ([]*check, error) {
 	for i, key := range keys {
 		c := &check{key: key, rule: j.Mapping.RuleOf(key), value: values[i]}
 		list := c.splitParts()
-		if c.mismatch, err = c.run(ctx, &db); c.mismatch != nil && list != nil {
+		c.mismatch, err = c.run(ctx, &db)
+		if c.mismatch != nil && list != nil {
 			if err = j.checkParts(ctx, list); err != nil {
 				c.mismatch = nil
 			}

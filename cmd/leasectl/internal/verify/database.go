@@ -40,7 +40,8 @@ func (s *snapshot) query(ctx context.Context, r *mapping.Rule, parts map[string]
 	}
 	var args []any
 	text := r.SQL(func(name string) string {
-		if args = append(args, parts[name]); s.Dialect == database.Postgres {
+		args = append(args, parts[name])
+		if s.Dialect == database.Postgres {
 			return "$" + strconv.Itoa(len(args))
 		}
 		return "?"

@@ -193,7 +193,8 @@ func parseHstore(text string) map[string]any {
 	}
 	object := make(map[string]any)
 	for key, value := range pairs {
-		if object[key] = nil; value != nil {
+		object[key] = nil
+		if value != nil {
 			object[key] = *value
 		}
 	}

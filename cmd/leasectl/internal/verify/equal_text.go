@@ -148,7 +148,8 @@ func equalNetwork(cached any, stored string) verdict {
 		encoded, _ := object["Mask"].(string)
 		mask, _ := base64.StdEncoding.DecodeString(encoded)
 		ones, bits := net.IPMask(mask).Size()
-		if text = fmt.Sprint(object["IP"]); bits == 128 && !strings.Contains(text, ":") {
+		text = fmt.Sprint(object["IP"])
+		if bits == 128 && !strings.Contains(text, ":") {
 			text = "::ffff:" + text
 		}
 		if bits == 0 {

@@ -81,7 +81,8 @@ func (r *Report) addSkipped(key []byte, rule *mapping.Rule, why *skip) {
 }
 
 func (r *Report) addDifference(key []byte, v *Value, m *Mismatch) {
-	if r.Different++; len(r.Differences) < maxDifferences {
+	r.Different++
+	if len(r.Differences) < maxDifferences {
 		r.Differences = append(r.Differences, Difference{api.NameOf(key), *m, v.Age.Milliseconds()})
 	}
 }

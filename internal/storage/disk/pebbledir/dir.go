@@ -69,7 +69,8 @@ func (d *Dir) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	lock := d.lock
-	if d.lock = nil; lock == nil {
+	d.lock = nil
+	if lock == nil {
 		return nil
 	}
 	return lock.Close()

@@ -121,7 +121,8 @@ func (f *files) find(number uint64) *table {
 
 // whileOpen calls read with the table locked and open, unless it was dropped.
 func (f *files) whileOpen(t *table, read func() error) error {
-	if t.mu.RLock(); t.file != nil {
+	t.mu.RLock()
+	if t.file != nil {
 		defer t.mu.RUnlock()
 		return read()
 	}

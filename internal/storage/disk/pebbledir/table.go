@@ -75,7 +75,8 @@ func (t *table) open(fs vfs.FS) error {
 func (t *table) close(drop bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.dropped = t.dropped || drop; t.file != nil {
+	t.dropped = t.dropped || drop
+	if t.file != nil {
 		_ = t.file.Close() // it has only read
 		t.file = nil
 	}

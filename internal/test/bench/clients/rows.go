@@ -126,7 +126,8 @@ func counts(c *client.Client, each int, what string, counter func(client.Stats) 
 	last := counter(c.Stats())
 	return func(calls int64) error {
 		before := last
-		if last = counter(c.Stats()); last-before != uint64(calls)*uint64(each) {
+		last = counter(c.Stats())
+		if last-before != uint64(calls)*uint64(each) {
 			return fmt.Errorf("%d calls have made %d %s", calls, last-before, what)
 		}
 		return nil

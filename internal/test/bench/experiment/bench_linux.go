@@ -134,7 +134,8 @@ func (b *Bench) add(points ...report.Point) {
 // start starts a server, which ends with the experiment at the latest.
 func (b *Bench) start(ctx context.Context, k *target.Kind, o target.Options) *target.Server {
 	ok(ctx.Err())
-	if o.Conns = 12_000; !o.Notes {
+	o.Conns = 12_000
+	if !o.Notes {
 		o.Core = b.Cores.Server
 	}
 	s := must(k.Start(ctx, o))

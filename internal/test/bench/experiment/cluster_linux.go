@@ -86,7 +86,8 @@ func rolling(ctx context.Context, b *Bench) {
 func leastSum(counts []int, n int) (least int) {
 	sum := 0
 	for i, c := range counts {
-		if sum += c; i < n {
+		sum += c
+		if i < n {
 			least = sum
 		} else {
 			sum -= counts[i-n]

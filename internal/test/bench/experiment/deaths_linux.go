@@ -92,7 +92,8 @@ func (s *source) death(ctx context.Context, row uint32, length, most time.Durati
 	read := s.fence.Loader(s.load)
 	for took < length+most {
 		v, err := reader.Get(ctx, key(row), read)
-		if took = time.Since(began); err != nil || v.Cached {
+		took = time.Since(began)
+		if err != nil || v.Cached {
 			return began, took, err
 		}
 		_ = nap.Sleep(ctx, 2*time.Millisecond)

@@ -92,7 +92,8 @@ func (d *demand) requests(keys uint32, n int) []load.Request {
 	out := make([]load.Request, n)
 	for i := range out {
 		rank, _ := slices.BinarySearch(sums, g.random.Float64()*sum)
-		if out[i] = (load.Request{Key: uint32(rank), Size: usualSize}); d.at != nil {
+		out[i] = (load.Request{Key: uint32(rank), Size: usualSize})
+		if d.at != nil {
 			out[i] = d.at(g, i, uint32(rank))
 		}
 	}

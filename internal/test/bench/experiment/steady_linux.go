@@ -38,7 +38,8 @@ func startSteady(s *target.Server, keys uint32) *steady {
 			if s == nil {
 				return
 			}
-			if l.batches = append(l.batches, batch); n == batchesPerSecond {
+			l.batches = append(l.batches, batch)
+			if n == batchesPerSecond {
 				close(l.firstSecond)
 			}
 			select {

@@ -159,7 +159,8 @@ func (c *checker) line(s *step, in []byte) (n int, complete bool, err error) {
 	if bytes.HasPrefix(in, want) {
 		n = len(want)
 		if k.flags {
-			if n, err = c.flags(in, k.token); n == 0 {
+			n, err = c.flags(in, k.token)
+			if n == 0 {
 				return 0, false, err
 			}
 		}

@@ -87,7 +87,8 @@ func (c *Crowd) tick() {
 			c.fds[c.next] = -1
 			c.Closed++
 		}
-		if c.next++; c.next == len(c.fds) {
+		c.next++
+		if c.next == len(c.fds) {
 			c.next = 0
 			c.sent++
 		}

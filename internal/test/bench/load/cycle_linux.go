@@ -87,7 +87,8 @@ func (g *Generator) Finish() error {
 				g.compose(i, g.now)
 			}
 		}
-		if g.idle = finished; len(g.idle) == len(g.conns) {
+		g.idle = finished
+		if len(g.idle) == len(g.conns) {
 			return nil
 		}
 		if len(g.sent) > 0 {

@@ -221,7 +221,8 @@ func (g *Generator) sendMore(i int) error {
 	if errno != 0 && errno != unix.EAGAIN {
 		return fmt.Errorf("write: %w", errno)
 	}
-	if c.unsent = c.unsent[:copy(c.unsent, c.unsent[n:])]; len(c.unsent) > 0 {
+	c.unsent = c.unsent[:copy(c.unsent, c.unsent[n:])]
+	if len(c.unsent) > 0 {
 		return nil
 	}
 	return g.watch(unix.EPOLL_CTL_MOD, i, unix.EPOLLIN)
@@ -304,7 +305,8 @@ func (g *Generator) round() error {
 		if e.Events&^unix.EPOLLOUT == 0 {
 			continue
 		}
-		if g.ready = append(g.ready, i); len(g.ready) == batchConns {
+		g.ready = append(g.ready, i)
+		if len(g.ready) == batchConns {
 			if err := g.receive(); err != nil {
 				return err
 			}

@@ -112,7 +112,8 @@ func replay(addr string, d Dialect, trace iter.Seq[Request], warm int, fill bool
 	for r := range trace {
 		requests, c.steps = appendGet(requests, c.steps, d, []uint32{r.Key}, generation, r.Size)
 		n++
-		if sent++; n == replayBatch {
+		sent++
+		if n == replayBatch {
 			if err := flush(); err != nil {
 				return out, err
 			}

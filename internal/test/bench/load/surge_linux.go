@@ -160,10 +160,12 @@ func (r *surge) count(c *surgeConn, in []byte) error {
 			return fmt.Errorf("%w: %q", ErrRubbish, start(in))
 		}
 		n := min(c.left, len(in))
-		if in, c.left = in[n:], c.left-n; c.left > 0 {
+		in, c.left = in[n:], c.left-n
+		if c.left > 0 {
 			break
 		}
-		if c.replies++; !c.rejected {
+		c.replies++
+		if !c.rejected {
 			r.Served++
 		}
 		switch {

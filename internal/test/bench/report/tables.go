@@ -31,7 +31,8 @@ func withClusters(r *Run) *Run {
 	wide := *r
 	wide.Servers = slices.Clone(r.Servers)
 	for _, s := range r.Servers {
-		if s.Name += ", " + ThreeNodes; r.find(Get50, 0, s.Name) != nil {
+		s.Name += ", " + ThreeNodes
+		if r.find(Get50, 0, s.Name) != nil {
 			wide.Servers = append(wide.Servers, s)
 		}
 	}

@@ -52,7 +52,8 @@ func (m *matcher) same(p, n reflect.Value) bool {
 	case reflect.Struct:
 		parts = p.NumField()
 	case reflect.Slice:
-		if part, parts = reflect.Value.Index, p.Len(); parts != n.Len() {
+		part, parts = reflect.Value.Index, p.Len()
+		if parts != n.Len() {
 			return false
 		}
 	default:

@@ -76,7 +76,8 @@ func (d *diskWrites) do(write func() error) error {
 				return nil
 			}
 			writing = false
-			if failures++; failures > 1 {
+			failures++
+			if failures > 1 {
 				d.setError(fmt.Errorf("cannot write to the data directory: %w", err))
 			}
 		case <-tick.C: // a write that works is complete by now, also while the node ends
@@ -90,7 +91,8 @@ func (d *diskWrites) do(write func() error) error {
 				writing = true
 				go try()
 			}
-			if steps++; steps > limit && failures == 0 {
+			steps++
+			if steps > limit && failures == 0 {
 				d.setError(errSlowDisk)
 			}
 		}

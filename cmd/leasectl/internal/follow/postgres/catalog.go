@@ -118,7 +118,8 @@ ORDER BY depth, c.oid`
 
 func (d *Database) readPublication(ctx context.Context, conn *pgx.Conn) (p publication, err error) {
 	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.allChanges, &p.generated, &p.tables, &p.filtered, &p.version, &p.memberships, &p.comment)
-	if p.exists = err == nil; errors.Is(err, pgx.ErrNoRows) {
+	p.exists = err == nil
+	if errors.Is(err, pgx.ErrNoRows) {
 		err = nil
 	}
 	return p, err

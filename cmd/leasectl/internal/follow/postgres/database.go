@@ -170,7 +170,8 @@ func checkSettings(ctx context.Context, conn *pgx.Conn) error {
 		return refuse("wal_level is %s: run `ALTER SYSTEM SET wal_level = logical`, and restart PostgreSQL", level)
 	}
 	for _, name := range standbyName.FindAllString(standbys, -1) {
-		if name = strings.Trim(name, `"`); name == "*" || strings.EqualFold(name, own) {
+		name = strings.Trim(name, `"`)
+		if name == "*" || strings.EqualFold(name, own) {
 			return refuse("synchronous_standby_names = '%s' matches the follower, so commits would wait for it: list only your standbys there, by name", standbys)
 		}
 	}

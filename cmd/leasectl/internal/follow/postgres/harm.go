@@ -52,7 +52,8 @@ func Examine(ctx context.Context, config *pgx.ConnConfig) (harms []api.Harm, err
 	}
 	for _, name := range names {
 		more, err := rejectingTables(ctx, conn, name)
-		if harms = append(harms, more...); err != nil {
+		harms = append(harms, more...)
+		if err != nil {
 			return harms, err
 		}
 	}
@@ -200,7 +201,8 @@ func (tx *transaction) harm(effect string) api.Harm {
 	h := api.Harm{Problem: "The open write transaction " + tx.ID + " holds up the follower"}
 	who := fmt.Sprintf("It belongs to the user %s in the database %s", tx.User, tx.Database)
 	if tx.PID != nil {
-		if who += fmt.Sprintf(", with the process id %d", *tx.PID); tx.Application != "" {
+		who += fmt.Sprintf(", with the process id %d", *tx.PID)
+		if tx.Application != "" {
 			who += " and the application name " + tx.Application
 		}
 		h.Cure = "Let it finish. If it is forgotten, this SQL ends its session and rolls it back. It spares a commit that waits for a synchronous standby: then bring that back."

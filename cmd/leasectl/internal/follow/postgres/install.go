@@ -43,7 +43,8 @@ func (d *Database) newInstallation(ctx context.Context, p *plan, was publication
 	}
 	layouts, err := readLayouts(ctx, p.conn, slices.Concat(oids, was.tables, more))
 	for _, t := range layouts {
-		if in.layouts[t.OID] = t; slices.Contains(was.tables, t.OID) {
+		in.layouts[t.OID] = t
+		if slices.Contains(was.tables, t.OID) {
 			in.named[t.OID] = t.sql()
 		}
 	}
@@ -67,7 +68,8 @@ func (d *Database) checkedCatalog(ctx context.Context, p *plan) (c *catalog, flu
 			return nil, nil, err
 		}
 	}
-	if flushing, err = d.checkRules(ctx, p, c); len(flushing) > 0 {
+	flushing, err = d.checkRules(ctx, p, c)
+	if len(flushing) > 0 {
 		c, err = newCatalog(ctx, p.conn, was, d.Installed(flushing), nil)
 	}
 	return c, flushing, err

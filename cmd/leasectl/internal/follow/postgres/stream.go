@@ -114,7 +114,8 @@ func (s *stream) receive(ctx context.Context, handle func(context.Context, []byt
 			err = io.EOF
 		case *pgproto3.CopyData:
 			var data []byte
-			if data, err = s.unwrap(m.Data); len(data) > 0 {
+			data, err = s.unwrap(m.Data)
+			if len(data) > 0 {
 				err = handle(ctx, data)
 			}
 		}

@@ -101,7 +101,8 @@ func (d *Database) findTables(ctx context.Context, p *plan, was *publication) (a
 			return nil, err
 		}
 		for _, r := range t.relations {
-			if seen[r.OID] = r.Partition; byIndex[r.OID] || byIndex[candidates[i].OID] {
+			seen[r.OID] = r.Partition
+			if byIndex[r.OID] || byIndex[candidates[i].OID] {
 				t.byIndex = append(t.byIndex, r.OID)
 			}
 		}

@@ -51,7 +51,8 @@ func (t *tuple) parse(data []byte) (rest []byte, _ error) {
 			return nil, errMalformed
 		}
 		v := value{kind: data[0]}
-		if data = data[1:]; v.kind != pglogrepl.TupleDataTypeNull && v.kind != pglogrepl.TupleDataTypeToast {
+		data = data[1:]
+		if v.kind != pglogrepl.TupleDataTypeNull && v.kind != pglogrepl.TupleDataTypeToast {
 			if len(data) < 4 || uint64(binary.BigEndian.Uint32(data)) > uint64(len(data)-4) {
 				return nil, errMalformed
 			}

@@ -115,7 +115,8 @@ func (w *watchdog) watchLog(ctx context.Context, s *session) ([]api.Harm, error)
 	if tx == nil {
 		return nil, err
 	}
-	if w.oldest = tx.ID; tx.Seconds == nil && tx.ID != before { // it may have just begun
+	w.oldest = tx.ID
+	if tx.Seconds == nil && tx.ID != before { // it may have just begun
 		return nil, nil
 	}
 	return []api.Harm{tx.harm(effect)}, nil

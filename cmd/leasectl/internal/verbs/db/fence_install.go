@@ -172,7 +172,8 @@ func (i *installation) install(ctx context.Context, o *cli.Options, flags diagno
 		if err != nil {
 			return nil, fmt.Errorf("%s: nothing was installed: %w", name, err)
 		}
-		if done.Flushed = flushErr == nil; !done.Flushed {
+		done.Flushed = flushErr == nil
+		if !done.Flushed {
 			done.NotFlushed = fmt.Sprintf("%v. If cluster %s has values, they may be old: "+
 				"run `leasectl flush --server HOST:ADMINPORT%s` "+
 				"with one of its nodes, which also ends the sessions that are not durable",

@@ -60,7 +60,8 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 				return fmt.Errorf("%w: --max-kept-log %s: give a size of at least %s, such as 4GiB", cli.ErrUsage, maxKeptLog, bytesize.Format(leastKeptLog))
 			}
 		}
-		if follower.Report = cluster.Report; dry {
+		follower.Report = cluster.Report
+		if dry {
 			follower.Report = nil
 			d := &dryRun{out: c.OutOrStdout(), json: o.JSON()}
 			follower.Log = follower.Log.With("dry_run", true)

@@ -156,7 +156,8 @@ func examineFence(ctx context.Context, o *cli.Options, src *database.Source, v *
 	case out.FenceError != nil:
 		out.Fence = diagnosis.FenceUnreadable
 	default:
-		if out.LaterClusters, out.FenceError = src.Fence.LaterClusters(ctx, v.Cluster); out.FenceError != nil {
+		out.LaterClusters, out.FenceError = src.Fence.LaterClusters(ctx, v.Cluster)
+		if out.FenceError != nil {
 			out.Fence = diagnosis.FenceUnreadable
 		}
 		out.OtherDatabase = differs(ctx, o, reserved.DatabaseKey, src.Fence.Identity) || differs(ctx, o, reserved.InstanceKey, src.Fence.Instance)

@@ -177,7 +177,8 @@ func (v *verification) walk(ctx context.Context, state *verify.State, stderr io.
 		return errors.Join(v.file.save(), v.cache.publish(ctx, state.Report, finished))
 	}
 	v.job.AfterStep = func() error {
-		if bar.update(); time.Since(last) < checkpointEvery {
+		bar.update()
+		if time.Since(last) < checkpointEvery {
 			return nil
 		}
 		return checkpoint(false)

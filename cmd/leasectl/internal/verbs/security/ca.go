@@ -195,7 +195,8 @@ func (ca *caCommand) renew(c *cobra.Command, args []string) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w; the names in %s are %q", err, dir, present)
 		}
-		if failed = errors.Join(failed, err); err == nil {
+		failed = errors.Join(failed, err)
+		if err == nil {
 			made = append(made, issuedTo(to, cert))
 		}
 	}

@@ -75,7 +75,8 @@ func readSecret(c *cobra.Command, path string) (secret string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("--secret-file: %w", err)
 	}
-	if secret = strings.TrimSpace(textfile.Decode(text)); secret == "" {
+	secret = strings.TrimSpace(textfile.Decode(text))
+	if secret == "" {
 		return "", fmt.Errorf("--secret-file %s is empty", path)
 	}
 	if textfile.IsGarbled(secret) {
