@@ -129,7 +129,7 @@ func laterLoader(lowLevel base.Loader, typed *hook.Read) base.Loader {
 	}, nil)
 }
 
-// comparisonOf takes a read that may be nil.
+// comparisonOf returns how the caller of a typed read compares values, or nil. The read may be nil.
 func comparisonOf(typed *hook.Read) hook.Comparison {
 	if typed != nil {
 		if caller, ok := typed.Caller.(hook.Comparer); ok {

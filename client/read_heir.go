@@ -72,7 +72,7 @@ func (s *succession) outlasts(a, b *reader) bool {
 	return a.staysUntil.After(b.staysUntil)
 }
 
-// expectEnd precedes the release of a lease whose load has ended with its owner. No heir is chosen until that load is finished:
+// expectEnd marks a load whose owner has left as ending, before its lease is released. No heir is chosen until that load is finished:
 //
 //	A26. 1: the job shares a load whose owner quits. 2: the lease is released, and the next one comes at once. 3: the job
 //	still waits for the old load, so one of the crowd gets the lease.
@@ -84,14 +84,14 @@ func (s *sharedReads) expectEnd(l *sharedLoad) {
 
 func (l *sharedLoad) isEnding() bool { return l.ending }
 
-// noteEnd follows each load.
+// noteEnd remembers when the owner of a load came, if the load has ended because of that owner.
 func (s *succession) noteEnd(l *sharedLoad, out *outcome) {
 	if out.own && l.token != 0 {
 		s.quitterCame = l.owner.came
 	}
 }
 
-// replaceHeir follows the departure of a reader. If the others have left the lease to it, they must choose again.
+// replaceHeir wakes the readers of a key if the one that has left was to get the lease. They must then choose again.
 func (k *missedKey) replaceHeir(gone *reader) {
 	if gone != k.succession.heir || k.lease == nil {
 		return

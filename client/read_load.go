@@ -223,7 +223,7 @@ func (p *readPath) callLoader(ctx context.Context, loads []*sharedLoad, load bas
 	return results, err
 }
 
-// store takes the loader's result for one key, and ends the key's lease by a fill or a release.
+// store makes the outcome of one key from the loader's result, and ends the key's lease by a fill or a release.
 func (p *readPath) store(l *sharedLoad, v Value, err error, out *outcome, ends *endings) {
 	if err == nil {
 		err = checkValue(&v)

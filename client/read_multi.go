@@ -78,7 +78,8 @@ func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]base.Resu
 	return results, err
 }
 
-// getMulti takes keys without repetitions. The results of a typed read go to its hook.Read, and not into the map.
+// getMulti reads several keys, which must not repeat, and loads those that miss. The results of a typed read go to its hook.Read, and
+// not into the map.
 func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Loader, o *getOptions) (map[string]Result, error) {
 	m := multi{keys: keys}
 	m.init(ctx, p, loader, o, time.Now())
@@ -261,7 +262,7 @@ func (m *multi) decideAll() {
 	slices.SortFunc(m.readers, byKey)
 }
 
-// next takes the outcomes that have arrived, and returns the loads that this call must run.
+// next applies the outcomes that have arrived, and returns the loads that this call must run.
 func (m *multi) next(mayAsk bool) []*sharedLoad {
 	arrived, waiting, loads := m.path.shared.nextOf(m.readers, mayAsk)
 	m.readers = waiting

@@ -295,7 +295,7 @@ func (l *sharedLoad) leave() {
 	l.over = l.readers == 0
 }
 
-// begun is called right before the loader: readers that come later do not join.
+// begun marks loads as begun, right before their loader runs. Readers that come later do not join them.
 func (s *sharedReads) begun(loads ...*sharedLoad) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -305,7 +305,7 @@ func (s *sharedReads) begun(loads ...*sharedLoad) {
 	}
 }
 
-// unshare is called by a running loader whose result may depend on its caller. The other readers of its keys leave it, and
+// unshare makes running loads private, because their result may depend on their caller. The other readers of its keys leave it, and
 // begin their own loads at once, unless they wait for a fill; see isolates.
 //
 //	1: Ann and Bob read the same key. 2: Ann's loader reads a table with row security. 3: Bob must not get her rows.
@@ -374,8 +374,8 @@ func (k *missedKey) give(r *reader, out *outcome) {
 	k.readers.remove(r)
 }
 
-// leave is called when the context of a reader has ended. It returns false if the reader must go on
-// waiting: it has a result, or its own load is cancelled. That load then ends soon.
+// leave removes a reader whose context has ended. It returns false if the reader must go on waiting: it has a result, or its own load
+// is cancelled. That load then ends soon.
 func (s *sharedReads) leave(r *reader) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

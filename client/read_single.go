@@ -78,7 +78,7 @@ func (k *single) complete() {
 	k.path.countRead(k.ctx, &r.event, k.came)
 }
 
-// await takes the outcome of a reader, and runs its loader if no other load serves it.
+// await waits for the outcome of a reader, and runs its loader if no other load serves it.
 func (k *call) await(r *reader) {
 	p, ended := k.path, r.ctx.Done()
 	var late <-chan time.Time

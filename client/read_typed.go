@@ -159,7 +159,8 @@ func (k *call) decodeHit(r *reader) {
 	}
 }
 
-// decodeLoaded follows the end of a read by a load. If the reader has shared the load of another cache with the same name, it must load by itself.
+// decodeLoaded decodes the value of a read that a load has ended. If the reader has shared the load of another cache with the same
+// name, it must load by itself.
 func (k *call) decodeLoaded(r *reader) {
 	if k.o.typed == nil || r.err != nil {
 		return
@@ -200,7 +201,7 @@ func (k *call) loaderFor(loads ...*sharedLoad) base.Loader {
 	return read.Source.Recording(metered, k.check.Found())
 }
 
-// record takes a reader that is done. Inside a loader, its value becomes a part.
+// record accounts for a reader that is done. Inside a loader, its value becomes a part.
 func (k *call) record(r *reader) {
 	source := k.check.Source
 	if source == nil {
@@ -228,7 +229,7 @@ func (k *call) record(r *reader) {
 	}
 }
 
-// offerCopy takes a reader that is done, and passes the right to keep its hit to the caller.
+// offerCopy passes the right to keep a hit to the caller of a reader that is done.
 func (k *call) offerCopy(r *reader) {
 	if r.event.Result != ReadHit {
 		return

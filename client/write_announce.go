@@ -162,7 +162,7 @@ func (a *attempt) isAnnounced(by *writePath, key string) bool {
 	return found && a.path == by || a.outer.isAnnounced(by, key)
 }
 
-// end follows the write function, and the end of its intents.
+// end finishes an attempt, after the write function has returned and its intents have ended.
 func (a *attempt) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
 	a.unfillable.Clear()
 	a.given.Store(nil)

@@ -45,7 +45,7 @@ func NewIntents(list ...Intent) (Intents, error) {
 	return newIntents(retain.Value(list), nil)
 }
 
-// newIntents takes ownership of the list, which may be empty if m is not nil.
+// newIntents makes the Intents of an attempt, and keeps the list, which may be empty if m is not nil.
 func newIntents(list []Intent, m *unprotected) (Intents, error) {
 	slices.SortFunc(list, func(a, b Intent) int { return cmp.Compare(a.Key, b.Key) })
 	// The row belongs to the shard, so the smallest token of the shard counts. Otherwise

@@ -252,7 +252,8 @@ func (w *writePath) sendGroups(ctx context.Context, groups []target, entries []p
 	return errs
 }
 
-// finishPending is for Close. It sends the entries itself, because their goroutines may be in a long pause.
+// finishPending delivers the pending invalidations during Close, for at most limit. It sends the entries itself, because their
+// goroutines may be in a long pause.
 func (w *writePath) finishPending(limit time.Duration) {
 	const pause = 5 * time.Millisecond
 	ctx, cancel := context.WithTimeout(w.router.Context(), limit)

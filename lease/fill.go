@@ -116,9 +116,9 @@ func (t *Table) GiveBack(now int64, hash uint64, key []byte, token Token) bool {
 	return t.endLease(now, e, token)
 }
 
-// Extend is for a load that takes longer than its lease. The lease then ends length nanoseconds from now
-// (0 is the default), but at most five minutes after its grant. Extend returns the time left, or false if
-// the token is not the key's lease any more: a lease that is void or was superseded stays so.
+// Extend prolongs the lease of a load that needs more time. The lease then ends length nanoseconds from now (0 is the default), but at
+// most five minutes after its grant. Extend returns the time left, or false if the token is not the key's lease any more: a lease that
+// is void or was superseded stays so.
 func (t *Table) Extend(now int64, key []byte, token Token, length int64) (left int64, ok bool) {
 	t.tick(now)
 	e := t.settled(now, key)

@@ -51,7 +51,7 @@ type historyTimes struct {
 // History returns the history of the shard.
 func (t *Table) History() History { return t.history }
 
-// KeepHistory follows Restart, for the history that another owner or process has served.
+// KeepHistory restores the history that another owner or process has served. Call it after Restart.
 func (t *Table) KeepHistory(now int64, h History) {
 	t.history = h
 	t.times = historyTimes{named: now, changed: now}
@@ -96,7 +96,7 @@ func (t *Table) serves(now int64, sign uint64) bool {
 	return true
 }
 
-// noteFence takes the report of a fence.
+// noteFence records that a client has reported a fence at this token.
 func (t *Table) noteFence(token Token) {
 	h := &t.history
 	h.Fenced = true

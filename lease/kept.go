@@ -12,8 +12,8 @@ func (t *Table) Flushed(key []byte, version Token) bool {
 	return t.belowFloor(key, version) && version >= t.since
 }
 
-// Keep follows Restart. It makes the items of former epochs valid whose versions are at least their floors. The caller
-// knows that they have missed no invalidation.
+// Keep makes those items of former epochs valid whose versions are at least their floors. Call it after Restart. The caller knows that
+// they have missed no invalidation.
 func (t *Table) Keep(floor Token, prefixes PrefixFloors) {
 	t.since, t.flushed = floor, floor
 	t.prefixFloors, t.prefixFlushed = prefixes, prefixes.Highest()

@@ -114,7 +114,7 @@ func (l PrefixFloors) limit(root string) PrefixFloors {
 // alike reports whether a common beginning of n bytes is at least half of both prefixes, and too long to be chance.
 func alike(a, b string, n int) bool { return n >= 4 && 2*n >= max(len(a), len(b)) }
 
-// prefer takes the other merged floor if that voids less.
+// prefer replaces a merged floor by the other one, if that voids fewer keys.
 func (p *PrefixFloor) prefer(other PrefixFloor) {
 	if len(other.Prefix) > len(p.Prefix) || len(other.Prefix) == len(p.Prefix) && other.Floor < p.Floor {
 		*p = other

@@ -26,7 +26,8 @@ func (t *Table) IntentRoom() (own, shared int) {
 	return t.limits.Intents, shared
 }
 
-// countBorrowed follows each change of the numbers of intents and doubts.
+// countBorrowed updates how much of the node's spare room the table uses. Call it after each change of the numbers of intents and
+// doubts.
 func (t *Table) countBorrowed() {
 	borrowed := max(0, t.intents-t.limits.Intents) + max(0, t.doubts-t.limits.Doubts)
 	if borrowed != t.borrowed && t.limits.Spare != nil {

@@ -43,7 +43,7 @@ func (p *Parser) parseDelta() {
 	}
 }
 
-// simpleKey takes the key of a line, which must have at least so many words.
+// simpleKey reads the key of a line, which must have at least so many words.
 func (p *Parser) simpleKey(words int) bool {
 	if p.words.count() < words {
 		p.badFormat()

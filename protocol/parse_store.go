@@ -47,14 +47,14 @@ func (p *Parser) storeWords() {
 // endsInNoReply reports whether noreply is the last word that memcached reads.
 func (p *Parser) endsInNoReply() bool { return string(p.words.last(maxWords-1)) == noReply }
 
-// plainKey takes the next word as the key if it is valid.
+// plainKey reads the next word as the key, if it is valid.
 func (p *Parser) plainKey() {
 	if key, _ := p.words.next(); WordKey(key) {
 		p.req.Key = key
 	}
 }
 
-// blockLength takes the next word as the length of the data block.
+// blockLength reads the next word as the length of the data block.
 func (p *Parser) blockLength() bool {
 	word, found := p.words.next()
 	if !found {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// rest takes the rest of the line as text.
+// rest reads the rest of the line as the reply's text.
 func (p *ReplyParser) rest() error {
 	if len(p.words.rest) > 0 {
 		p.reply.Text = p.words.rest[1:]

@@ -46,7 +46,7 @@ func (b Backups) Health(s shard.Session) shard.Health { return b.srv.owner.Durab
 // News is signalled when the result of Filled or Health may have changed.
 func (b Backups) News() <-chan struct{} { return b.srv.backupNews }
 
-// Receive takes a batch from an owner, and passes the result to reply. Any goroutine may call it.
+// Receive applies a batch from an owner, and passes the result to reply. Any goroutine may call it.
 func (b Backups) Receive(batch []byte, reply func([]byte)) {
 	if store := b.srv.owner.Durable(); store != nil {
 		store.Receive(batch, reply)

@@ -24,7 +24,7 @@ const (
 	manyConns = 500
 )
 
-// schedule is called when the heap has grown, or will grow.
+// schedule plans a trim of the heap, when that has grown or will grow.
 func (t *heapTrimmer) schedule() {
 	if !t.scheduled.Load() && t.scheduled.CompareAndSwap(false, true) {
 		time.AfterFunc(trimAfter, t.trim)

@@ -134,7 +134,8 @@ func (h Host) Close(id shard.ID) { h.srv.owner.Close(id) }
 // not open at that epoch, or is already being copied.
 func (h Host) Copy(id shard.ID, at shard.Epoch) *owner.Copy { return h.srv.owner.Copy(id, at) }
 
-// Expect is called, by any goroutine, before this node replies that it is ready to take over a shard.
+// Expect prepares this node for a shard that is about to move here. Any goroutine may call it, before the node replies that it is
+// ready.
 func (h Host) Expect(id shard.ID, at shard.Epoch) { h.srv.owner.Expect(id, at) }
 
 // Receive stores a batch of the current owner's Copy. The control plane calls it on the next owner,

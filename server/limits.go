@@ -161,7 +161,7 @@ func (s *Server) otherMemory() int64 {
 // holderShareOf: the table of copies in clients may take an eighth of the memory.
 const holderShareOf = 8
 
-// reserveForHolders takes that memory from the values as the table grows, and gives it back as the table shrinks.
+// reserveForHolders takes memory from the values as the table of holders grows, and gives it back as the table shrinks.
 func (s *Server) reserveForHolders() {
 	s.resizing.Lock()
 	defer s.resizing.Unlock()

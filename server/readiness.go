@@ -40,8 +40,8 @@ func (s *Server) canServe() error {
 // AnnounceStop makes Ready report that this node stops. Requests are executed until Stop.
 func (s *Server) AnnounceStop() { s.commands.AnnounceStop() }
 
-// AwaitNewMaps follows the move of the last shard before a stop. It returns when clients and nodes have stopped taking this node
-// for an owner, or after two seconds. Nobody can know whether a request was executed that meets the closing of its connection:
+// AwaitNewMaps waits until clients and nodes no longer treat this node as an owner, for at most two seconds. A stop calls it after the
+// last shard has moved. Nobody can know whether a request was executed that meets the closing of its connection:
 //
 //	1 The last shard moves. 2 A client, whose map is 50 ms old, sends a count. 3 The node closes the connection.
 func (s *Server) AwaitNewMaps(ctx context.Context) {

@@ -111,7 +111,8 @@ func (d *dependency[K]) of(tenant string) *Cache[string, generation] {
 	return d.on.values.Tenant(tenant)
 }
 
-// readGenerations comes before the loader. The other order would tie an old value to a new generation:
+// readGenerations records the generations on which the keys depend. It must run before the loader. The other order would tie an old
+// value to a new generation:
 //
 //	1: R queries v1. 2: W commits v2, and ends the generation. 3: R makes the next one, and fills v1 with it.
 func (c *Cache[K, V]) readGenerations(ctx context.Context, keys []string, ids []K) error {

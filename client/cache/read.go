@@ -187,7 +187,8 @@ func (c *Cache[K, V]) beginReadingOne(ctx context.Context, key string, id K) *re
 	return r
 }
 
-// setKeys takes the keys of GetMany. If some repeat, it returns the place of each among Keys. The last id of a key counts.
+// setKeys sets the keys of a GetMany, without repetitions. If some repeat, it returns the place of each among Keys. The last id of a
+// key counts.
 func (r *reading[K, V]) setKeys(keys []string, ids []K) (places []int) {
 	r.ids = ids
 	r.Keys, places = distinct.Keys(keys)

@@ -124,7 +124,7 @@ func (r *reading[K, V]) some(places []int, keyOf func(place int) string) *readin
 	return s
 }
 
-// takeResults takes a result of some that has been read.
+// takeResults copies the results of a partial reading s to their places in r.
 func (r *reading[K, V]) takeResults(ctx context.Context, places []int, s *reading[K, V]) {
 	for i, place := range places {
 		r.Results[place], r.decoded[place] = s.Results[i], s.decoded[i]

@@ -36,7 +36,8 @@ func (y *yields) hasSideValue(side string, statements int64) bool {
 	return known.wasHit && known.statements == statements && time.Since(known.since) <= maxYield
 }
 
-// hasYieldedTooLong is called for each value of another release. After a true result, the time begins again.
+// hasYieldedTooLong reports whether this release has left a key to another release for longer than maxYield. Call it for each value of
+// that release. After a true result, the time begins again.
 func (k *kindUse) hasYieldedTooLong(side string) bool {
 	const bytes = 4 << 20
 	y, now := k.yields.Load(), time.Now()
@@ -56,7 +57,7 @@ func (k *kindUse) hasYieldedTooLong(side string) bool {
 	return false
 }
 
-// noteSide follows a read of a side key. Only a hit makes the next read begin there.
+// noteSide records whether the read of a side key was a hit. Only a hit makes the next read begin there.
 func (k *kindUse) noteSide(side string, isHit bool, statements int64) {
 	if y := k.yields.Load(); y != nil {
 		if known, isKnown := y.bySideKey.Get(side); isKnown && (isHit || known.wasHit) {

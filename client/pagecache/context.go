@@ -47,7 +47,7 @@ func (c *watched) Value(key any) any {
 	return value
 }
 
-// refusal follows the handler, and returns why its use of the context keeps its response from other visitors, or nil.
+// refusal returns, after the handler has ended, why its use of the context keeps its response from other visitors, or nil.
 func (c *watched) refusal() (_ *reason, detail error) {
 	if found := c.found.Load(); found != nil {
 		return contextValue, *found

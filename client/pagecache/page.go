@@ -25,7 +25,7 @@ type page struct {
 
 func (p *page) Size() int { return p.size }
 
-// Stored is for CheckFreshness, which compares no pages.
+// Stored returns nothing, because CheckFreshness compares no pages.
 func (p *page) Stored() (uint32, string) { return 0, "" }
 
 // encode returns lists of texts: the ETag; the status; each header with its values; an empty list. The body follows.

@@ -53,7 +53,7 @@ func (v *visit) render(ctx context.Context) base.Value {
 	return base.Value{Data: encode(v.own.status, v.own.header, v.own.body), TTL: v.h.lifeOf(v.own.header)}
 }
 
-// judge follows the handler, and returns why its response must not become the page, or nil.
+// judge returns, after the handler has ended, why its response must not become the page, or nil.
 func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 	recorder := deps.RecorderOf(ctx)
 	isBroken, cause := recorder.Broken()

@@ -143,7 +143,7 @@ func (r *response) sendUncached(why *reason) {
 	r.body = nil
 }
 
-// finish follows the handler, and passes on its trailers.
+// finish completes the response after the handler has ended, and passes on its trailers.
 func (r *response) finish() {
 	r.WriteHeader(http.StatusOK)
 	pass := func(name string) {

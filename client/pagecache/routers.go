@@ -86,8 +86,8 @@ func (c *watched) noteRoute(router int, key, value any) {
 	}
 }
 
-// unkeyedRoutes follows the handler. It returns the routers' values that no key can stand for, because they are
-// unknown or have changed:
+// unkeyedRoutes runs after the handler. It returns the routers' values that no key can stand for, because they are unknown or have
+// changed:
 //
 //	1: a wrapped subrouter blocks some addresses. 2: its pages begin to hit. 3: its guard no longer runs.
 func (c *watched) unkeyedRoutes() (values []any) {

@@ -52,8 +52,8 @@ func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 // transaction keep their barriers.
 func Eventual(ctx context.Context) context.Context { return connector.Eventual(ctx) }
 
-// Unwrap takes the connection that sql.Conn.Raw passes, and returns the driver's connection, such as a *stdlib.Conn. The connector takes its use
-// for a write, so sql.Conn.Close waits until cached queries show that.
+// Unwrap returns the driver's connection, such as a *stdlib.Conn, from the one that sql.Conn.Raw passes. The connector counts its use
+// as a write, so sql.Conn.Close waits until cached queries show that.
 func Unwrap(conn any) any {
 	if wrapper, ok := conn.(interface{ Unwrap() driver.Conn }); ok {
 		return wrapper.Unwrap()

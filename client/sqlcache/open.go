@@ -32,7 +32,8 @@ func Open(c *client.Client, driverName, dsn string, o Options) (*sql.DB, error) 
 
 var registering sync.Mutex
 
-// Register is for a framework that takes only the name of a driver. Afterwards, sql.Open with name does what Open does:
+// Register registers a caching driver, for a framework that accepts only the name of a driver. Afterwards, sql.Open with name does
+// what Open does:
 //
 //	err := sqlcache.Register("cached", c, "pgx", sqlcache.Options{})
 //

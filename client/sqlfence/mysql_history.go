@@ -85,8 +85,8 @@ func (h *myHistories) lastServer() myServer {
 	return h.last
 }
 
-// signOf takes the newest time of creation that the server has told. After a chown, each of MariaDB's open handles of
-// the table may have another one.
+// signOf returns the sign of a server's history. It uses the newest time of creation that the server has told. After a chown, each of
+// MariaDB's open handles of the table may have another one.
 func (h *myHistories) signOf(s myServer) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -38,7 +38,7 @@ func (m *mysql) beginOnPrimary(ctx context.Context, start string) (*connTx, erro
 	return m.connect(ctx, func(t *connTx) error { return t.startOnPrimary(ctx, start) })
 }
 
-// connect takes a connection and calls start with it.
+// connect gets a connection from the pool, and calls start with it.
 func (m *mysql) connect(ctx context.Context, start func(t *connTx) error) (*connTx, error) {
 	conn, err := m.db.Conn(ctx)
 	if err != nil {

@@ -16,7 +16,7 @@ type openRows struct {
 
 var errRowsOpen = errors.New("sqlfence: the rows of an earlier query are open; close them before the next statement")
 
-// add takes what a query has returned.
+// add remembers the rows that a query has returned, so that they can be closed later.
 func (o *openRows) add(rows *sql.Rows, err error) (*sql.Rows, error) {
 	if err != nil {
 		return nil, err

@@ -25,11 +25,10 @@ type Transaction interface {
 	Rollback() error
 }
 
-// WriteTx is for an ORM or another package on top of database/sql that needs a transaction of its own type, as sqlx,
-// bun and ent do. Otherwise use [Fence.Write].
+// WriteTx returns a write function for Update that runs fn in a transaction of another package's type, and commits it. Use it with
+// an ORM or another package on top of database/sql, such as sqlx, bun or ent. Otherwise use [Fence.Write].
 //
-// It returns a write function for Update that runs fn in such a transaction, and commits it. begin is the package's
-// method that begins one:
+// begin is the package's method that begins a transaction:
 //
 //	err := products.Update(ctx, id, sqlfence.WriteTx(fence, db.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
 //		_, err := tx.NamedExecContext(ctx, "UPDATE product SET price = :price WHERE id = :id", product)
@@ -64,10 +63,10 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 // transaction must be rolled back; otherwise it must be committed next.
 type Check func(tx ExecQuerier, write func() error) error
 
-// WriteVia is for a transaction that an ORM or the middleware of a framework begins and commits itself. Otherwise use
-// [Fence.Write], which can tell the outcome in more cases.
+// WriteVia returns a write function for Update, for a transaction that an ORM or the middleware of a framework begins and commits
+// itself. Otherwise use [Fence.Write], which can tell the outcome in more cases.
 //
-// It returns a write function for Update. fn calls check once, as the first statement of the outermost transaction:
+// fn calls check once, as the first statement of the outermost transaction:
 //
 //	err := products.Update(ctx, id, fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
 //		return db.WithContext(ctx).Transaction(func(tx *gorm.DB) error {

@@ -78,7 +78,7 @@ func (f *Fence) dialect() sqltext.Dialect {
 	return sqltext.Postgres
 }
 
-// run takes the text of the statement, which for a batch has a list of parameters. Without isLast, it converts all rows.
+// run executes the statement and scans its rows. For a batch, the text has a list of parameters. Without isLast, it converts all rows.
 func (q *query[V]) run(ctx context.Context, text string, args []any, isLast func(V) bool) (list []V, err error) {
 	if q.writes {
 		return nil, errWrites

@@ -39,7 +39,7 @@ func (c *contest) markKey() string {
 	return prefix + ":%w" + strconv.FormatUint(shard.Hash([]byte(c.key)), 36)
 }
 
-// enter precedes the first attempt.
+// enter prepares the first attempt of a change. It first yields to other processes that wait for the key, unless it has just done so.
 func (c *contest) enter(ctx context.Context) {
 	c.looked = c.hooks.Streaks.Take(c.key)
 	if time.Since(c.looked) >= lookEvery {
@@ -80,12 +80,12 @@ func (c *contest) waitAfterLoss(ctx context.Context) bool {
 	return c.pauses.wait(ctx)
 }
 
-// leave follows the last attempt.
+// leave removes the mark by which this caller has asked others to yield, after its last attempt.
 func (c *contest) leave() {
 	if c.mark != 0 {
 		go c.plain.Offer(context.Background(), removal(c.markKey(), c.mark))
 	}
 }
 
-// noteWin is called when other callers can win again.
+// noteWin records when this caller has last checked for rivals, at a moment when other callers can win again.
 func (c *contest) noteWin() { c.hooks.Streaks.Put(c.key, c.looked) }

@@ -121,7 +121,7 @@ func (h *holder) addLock(ctx context.Context) error {
 	}
 }
 
-// reclaim takes a lock that an earlier attempt has added.
+// reclaim acquires a lock that an earlier attempt may have added without getting a reply.
 func (h *holder) reclaim(ctx context.Context) error {
 	if !h.unsure {
 		return ErrLocked

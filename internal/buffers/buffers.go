@@ -42,7 +42,7 @@ func Get(n int) []byte {
 	return make([]byte, 0, Size(n))
 }
 
-// Put takes a buffer to which nothing refers any more.
+// Put returns a buffer to its pool. Nothing may refer to it any more.
 func Put(b []byte) {
 	if cap(b) < least || cap(b) > most {
 		return

@@ -82,7 +82,7 @@ func compress(content []byte) []byte {
 	return b.Bytes()
 }
 
-// must is for encoders that write to memory: only a bug makes them fail.
+// must panics on an error. It serves encoders that write to memory, which only a bug makes fail.
 func must(err error) {
 	if err != nil {
 		panic(err)

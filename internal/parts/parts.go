@@ -19,7 +19,7 @@ import (
 // Digest stands for a stored value. It is cryptographic, because the users of a program choose what its rows hold.
 type Digest [16]byte
 
-// DigestOf takes a value as it is stored, with its own list. Without that:
+// DigestOf returns the digest of a value as it is stored, which includes its own list of parts. Without that list:
 //
 //	1: a page records L=100 and L's part p7. 2: L is loaded again from p8, and is also 100. 3: p8 changes. 4: L and p7 still match.
 func DigestOf(flags uint32, data []byte) Digest {

@@ -39,7 +39,7 @@ const maxSampleAge = 5 * time.Second
 
 const clockLen = 8 // of the reply to a ping
 
-// addClockSample takes a new sample. The one with the shorter way is better, as long as drift
+// addClockSample updates the estimate of the other node's clock. The sample with the shorter round trip is better, as long as drift
 // does not matter.
 func (c *conn) addClockSample(said []byte) {
 	if len(said) != clockLen {

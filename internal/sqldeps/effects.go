@@ -54,7 +54,7 @@ type Text struct {
 // Size returns about its bytes in memory.
 func (t *Text) Size() int { return 128 + len(t.Shape) + 32*(len(t.calls)+len(t.names)) }
 
-// Classify takes any text.
+// Classify finds the effects that the statements of any text may have.
 func Classify(text string) *Text {
 	t := new(Text)
 	all, ok := tokenizeAny(text)
@@ -130,7 +130,7 @@ func hasWord(all []token, words ...string) bool {
 	return slices.ContainsFunc(all, func(t token) bool { return t.isWord(words...) })
 }
 
-// add takes one statement, and reports whether it begins like a query.
+// add adds the effects of one statement, and reports whether it begins like a query.
 func (t *Text) add(all []token) (isQuery bool) {
 	first, second := all[0], all[min(1, len(all)-1)]
 	switch {

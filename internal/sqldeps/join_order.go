@@ -12,7 +12,8 @@ import "slices"
 //
 // A left or anti join returns its outer rows without a partner too. So its condition is not reversed, and its inner side is not required.
 
-// reverseJoin takes a node whose scans have their equalities, and the equalities of its own filter.
+// reverseJoin lets the equalities of an inner join also narrow the scan on their other side. The scans of n must have their
+// equalities, and filter has those of n itself.
 func (r *planReader) reverseJoin(n *node, filter []equality) {
 	if !needsBothSides(n) {
 		return

@@ -84,7 +84,8 @@ func (r *planReader) optionalEqualities(condition string) (all []equality) {
 	return all
 }
 
-// splitCase takes CASE WHEN test THEN result … ELSE result END, without a further CASE in it. A plan always has the ELSE.
+// splitCase splits CASE WHEN test THEN result … ELSE result END into its tests and results. It must contain no further CASE. A plan
+// always has the ELSE.
 func splitCase(tokens []token) (tests, results [][]token, ok bool) {
 	var keywords string
 	from := 0

@@ -91,7 +91,7 @@ func Read(ctx context.Context, tx Session, text string) (*Reading, error) {
 	return reading, nil
 }
 
-// selections takes a nil plan too.
+// selections returns the conditions by which the plan reads the rows of a relation. A nil plan reads all rows.
 func (p *plan) selections(r *relation, loose bool) (all []Selection) {
 	if p == nil {
 		return []Selection{nil}

@@ -217,7 +217,7 @@ func (s *Search) plainValues(l *lookup) (values []string, ok bool) {
 	return values, true
 }
 
-// unwrap takes the value out of the usual types of optional arguments.
+// unwrap returns the value inside the usual types of optional arguments.
 func unwrap(arg any) any {
 	switch arg.(type) {
 	case *int, *int32, *int64, *string, sql.NullInt32, sql.NullInt64, sql.NullString:

@@ -32,7 +32,8 @@ var refusedKeywords = strings.Fields(`current_date current_time current_timestam
 // refusedNames are those of system columns and types, which may also be quoted or qualified.
 var refusedNames = strings.Fields(`ctid xmax cmin cmax regclass regtype regproc regprocedure regrole regnamespace aclitem`)
 
-// add takes a query. It returns the first reason to refuse that, but takes all its words if it can be split into them.
+// add collects the words of a query, and returns the first reason to refuse it. A refused query still adds all its words, if it can be
+// split into them.
 func (w *words) add(text string) (refusal error) {
 	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
 		return refuse(cureText, "it is not valid UTF-8")

@@ -81,7 +81,7 @@ func (s *Server) prefixMerges(ctx context.Context) map[string]int64 {
 	return merges
 }
 
-// flushedPrefix is for keyRoutes.
+// flushedPrefix returns the prefix that a request would flush, so that its sender's right can be checked.
 func flushedPrefix(_ url.Values, body []byte) []api.Name {
 	var req api.FlushRequest
 	if json.Unmarshal(body, &req) != nil || req.Prefix == nil {

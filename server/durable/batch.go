@@ -60,8 +60,8 @@ func (p *part) needsOnlyHead(r record) bool {
 	return p.awaited && p.refusals == 0 && r.isLarge() && r.written() <= p.confirmed
 }
 
-// Receive takes a batch from an owner, and passes the result to reply, which must not block. The result is empty if the batch
-// is malformed, or for another session.
+// Receive applies a batch from an owner, and passes the result to reply, which must not block. The result is empty if the batch is
+// malformed, or for another session.
 func (d *Store) Receive(batch []byte, reply func(result []byte)) {
 	result, wait := d.receive(batch)
 	if len(wait) == 0 {

@@ -73,8 +73,8 @@ func (d *Store) SaveEnds(write func(frame []byte) error) (err error) {
 	return err
 }
 
-// LoadEnds follows ReadJournal, and reads the frames of SaveEnds until io.EOF. No process may have changed the journal since they
-// were saved.
+// LoadEnds restores the expiry times from the frames of SaveEnds, until io.EOF. Call it after ReadJournal. No process may have changed
+// the journal since they were saved.
 func (d *Store) LoadEnds(read func() ([]byte, error)) error {
 	epoch := d.wallEpoch()
 	for {

@@ -118,7 +118,8 @@ func (f *feed) schedule() {
 	}
 }
 
-// noteChange follows each change by the owner. A change that no batch has had yet stands for the later ones of its key.
+// noteChange queues a change of the owner for the backups and the journal. A change that no batch has had yet stands for the later
+// ones of its key.
 func (s *Shard) noteChange(r record) {
 	if r.change() > s.composed {
 		return
@@ -217,7 +218,7 @@ func (s *Shard) keys() (keys [][]byte) {
 	return keys
 }
 
-// confirm follows a batch in which the receiver has taken the part.
+// confirm advances a part that the receiver of its batch has accepted.
 func (p *part) confirm() {
 	s, wasFilled := p.shard, p.filled()
 	p.refusals = 0

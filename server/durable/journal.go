@@ -90,7 +90,7 @@ func (d *Store) UseJournal(files Files) {
 	go d.keepJournal(files)
 }
 
-// NoteDisk takes the error of a write that the Disk will repeat, and nil when all such writes have succeeded.
+// NoteDisk records the error of a write that the Disk will repeat. nil means that all such writes have succeeded.
 func (d *Store) NoteDisk(err error) {
 	if err == nil {
 		d.journal.failure.Store(nil)
@@ -137,8 +137,8 @@ func (d *Store) Sync() error {
 	return d.DiskError()
 }
 
-// AwaitJournal follows Stop, and reports whether the journal has been closed with all changes. It does not wait for a disk that
-// is stuck.
+// AwaitJournal waits for the journal after Stop, and reports whether it has been closed with all changes. It does not wait for a disk
+// that is stuck.
 func (d *Store) AwaitJournal(ctx context.Context) bool {
 	for j := &d.journal; j.used.Load() && !j.isStuck() && ctx.Err() == nil; {
 		select {

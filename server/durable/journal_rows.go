@@ -189,7 +189,8 @@ func (w *journalWriter) set(value []byte) {
 // wallEpoch returns what Clock would have shown at the wall clock's zero.
 func (d *Store) wallEpoch() int64 { return d.Clock() - time.Now().UnixNano() }
 
-// ReadJournal precedes UseJournal. read must visit the rows in their order. The values are used only if a role names their id.
+// ReadJournal loads the values from the rows of the journal. Call it before UseJournal. read must visit the rows in their order. The
+// values are used only if a role names their id.
 func (d *Store) ReadJournal(read func(visit func(key, value []byte) error) error) error {
 	epoch := d.wallEpoch()
 	return read(func(key, value []byte) error {

@@ -124,7 +124,7 @@ func (l *link) addFirst(p part) {
 	l.fills = slices.Insert(l.fills, 0, p)
 }
 
-// next takes a part from the queues.
+// next removes the next part from the queues, and returns it.
 func (l *link) next(fillsFirst bool) (p part, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -248,7 +248,7 @@ func (l *link) send(b *batch) {
 	}
 }
 
-// finish takes the result of a batch.
+// finish applies the receiver's reply to a batch, or queues its parts again if there is none.
 func (l *link) finish(b *batch) {
 	l.underWay--
 	if b.fills {

@@ -84,7 +84,7 @@ type Usage struct {
 // Count has some values, of which a few may have expired, and their memory.
 type Count struct{ Values, Bytes int64 }
 
-// Usage takes the lock of each shard.
+// Usage counts the durable values and their memory. It locks each shard in turn.
 func (d *Store) Usage() Usage {
 	declared := d.declared.Load()
 	u := Usage{*declared, d.room.used.Load(), Room(d.Memory()), make([]Count, len(declared.Prefixes))}

@@ -62,7 +62,7 @@ func (s *Shard) Owned() bool { return s.owns }
 // Offline reports whether the values are only on nodes that are down.
 func (s *Shard) Offline() bool { return s.offline }
 
-// AdmitRead precedes each command on a key. It returns ErrDisk if the reply would wait in vain for an earlier change.
+// AdmitRead returns ErrDisk if the reply to a command on a key would wait in vain for an earlier change. Call it before each command.
 func (s *Shard) AdmitRead(key []byte) error {
 	if s.safe() == s.changes {
 		return nil

@@ -97,7 +97,8 @@ func (s *Shard) release() {
 	})
 }
 
-// failOldWaits is for a stuck disk, and for an owner that can neither reach its backup nor replace it.
+// failOldWaits fails the replies that have waited too long for a stuck disk, or for a backup that the owner can neither reach nor
+// replace.
 func (s *Shard) failOldWaits() {
 	patience := time.Duration(s.store.patience.Load())
 	var younger []waiter

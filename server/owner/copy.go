@@ -146,7 +146,7 @@ func (c *Copy) beginBatch(now int64) {
 	c.pause = max(now-c.delivered, 0)
 }
 
-// endBatch follows a batch that is not empty.
+// endBatch counts a batch that is not empty as sent, and marks it as not delivered yet.
 func (c *Copy) endBatch() {
 	c.delivered = math.MaxInt64
 	c.w.counts.sentBytes.Add(uint64(len(c.batch)))

@@ -54,8 +54,8 @@ func (c *Copy) describe(h *lease.Handover) {
 // next owner, by the time that the handover takes. The bucket is locked.
 func (c *Copy) flushed() bool { return c.s.floor() != c.floor || c.handover.FlushIn != 0 }
 
-// SendChanges follows Leave. It passes batches with the changed plain values to send, until send fails, and returns the
-// encoded handover that replaces Leave's.
+// SendChanges passes batches with the changed plain values to send, until send fails. Call it after Leave. It returns the encoded
+// handover that replaces Leave's.
 //
 // The keys of a failed batch stay in the handover. So it does not matter whether the receiver has taken that batch.
 func (c *Copy) SendChanges(send func(batch []byte) error) (handover []byte) {

@@ -47,8 +47,8 @@ func (c *Copy) addRow(number uint64, row []byte, now int64) bool {
 	return c.add(&r, now)
 }
 
-// followRow is called when a compaction has given a row a new number. It gives up at some point, because a move that is
-// slower than the compactions would never end. The bucket is locked.
+// followRow lists a row again to which a compaction has given a new number. It gives up at some point, because a move that is slower
+// than the compactions would never end. The bucket is locked.
 func (c *Copy) followRow(number uint64) {
 	if !c.listedRows {
 		return

@@ -95,7 +95,7 @@ func (w *Caller) lockToWrite(needsValue bool, now int64, hash uint64, key []byte
 	return s.unlockAfter(s.durable.AdmitChange())
 }
 
-// admitTouch precedes a command that gives a key a new end. It slides if that is a read.
+// admitTouch returns an error if a durable key may not get a new expiry time now. slides says that the command is a read.
 func (s *localShard) admitTouch(now int64, key []byte, expires int64, slides bool) error {
 	switch {
 	case !s.isDurable(key):

@@ -51,7 +51,7 @@ func (w *Owner) SweepFlushed(sweep *Sweep, now int64) (more bool) {
 	return sweep.at.bucket < len(w.buckets)
 }
 
-// sweepSome takes one step in a locked bucket, and reports whether more are needed.
+// sweepSome removes some flushed values from a locked bucket, and reports whether more steps are needed.
 func (w *Owner) sweepSome(b *bucket, sweep *Sweep, now int64) (more bool) {
 	if !sweep.begun {
 		sweep.begun, sweep.voidings = true, b.mu.voidings

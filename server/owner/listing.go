@@ -134,7 +134,7 @@ func (b *bucket) dropListing() {
 	}
 }
 
-// listBucket is called with both locks.
+// listBucket lists the keys of each shard in a bucket, with their heat. The caller has both locks.
 func (w *Owner) listBucket(b *bucket, now int64, work *chore) {
 	for _, s := range b.shards {
 		s.store.listed = &listedShard{newer: make(map[string]int64)}

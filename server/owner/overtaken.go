@@ -156,7 +156,8 @@ func (w *Caller) outlivesDelete(s *localShard, now int64, hash uint64, key []byt
 	return slot.displaced.notBy(w.Sender.Conn) > sent
 }
 
-// removeOvertaken takes the place of an overtaken store. The key counts as removed, for the client's further stores of the same wait.
+// removeOvertaken deletes a key in place of a store that a later change has overtaken. The key counts as removed, for the client's
+// further stores of the same wait.
 func (w *Caller) removeOvertaken(s *localShard, now int64, hash uint64, key []byte) {
 	s.table.Delete(now, hash, key)
 	s.bucket.changes.removal(hash).note(w.Sender.Since+1, hash, 0)

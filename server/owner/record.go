@@ -121,8 +121,8 @@ func (r *record) postpone(by int64) {
 	}
 }
 
-// roundStoredUp is for a record from another process. For RepeatDelete, a value must not seem older than it is, and each
-// process rounds that time down.
+// roundStoredUp rounds up the time at which a record from another process was stored. For RepeatDelete, a value must not seem older
+// than it is, and each process rounds that time down.
 func (r *record) roundStoredUp(latest int64) { r.Stored = min(latest, r.Stored+memory.TimeStep-1) }
 
 func (r *record) expired(now int64) bool {

@@ -58,8 +58,8 @@ func (w *Owner) HasValues() bool {
 	return w.Serving() > 0 && (w.cache.Stats().Items > 0 || w.tier != nil && w.tier.Stats().Rows > 0)
 }
 
-// Save follows Stop. It closes the tier, and then writes the frames for Load, until the context ends. Of the guarded values
-// and of the others, those that were read come first. write must not keep a frame. The error is its.
+// Save closes the tier, and then writes the frames for Load, until the context ends. Call it after Stop. Of the guarded values and of
+// the others, those that were read come first. write must not keep a frame. Save returns the error of write.
 func (w *Owner) Save(ctx context.Context, rules Rules, write func(frame []byte) error) (done Saved, err error) {
 	now := w.clock()
 	state := savedState{Now: now - w.origin, Bumps: w.tags.Bumps()}

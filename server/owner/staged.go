@@ -21,7 +21,7 @@ func (w *Owner) Stage(now int64, hash uint64, v *memory.Staged) (more bool) {
 	return more
 }
 
-// Unstage follows the command. It must also be called if there is no command.
+// Unstage releases the memory of a staged value after its command. It must also be called if there is no command.
 func (w *Owner) Unstage(hash uint64, v *memory.Staged) {
 	s := w.shardOf(hash)
 	s.bucket.mu.Lock()

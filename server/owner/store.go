@@ -79,7 +79,7 @@ func (s *store) changed(hash uint64, key []byte) {
 	}
 }
 
-// noteItem is called for each item that goes into memory.
+// noteItem records that an item goes into memory, for a listing that is under way.
 func (s *store) noteItem(hash uint64, key []byte, it *memory.Item) {
 	s.used = true
 	if s.listed != nil {

@@ -88,7 +88,7 @@ func Parse(document string) (list []api.Mapping, err error) {
 	return list, err
 }
 
-// Install takes the mappings of the cluster's log, unless it has newer ones. One that has changed loses its proof.
+// Install adopts the mappings of the cluster's log, unless it has newer ones. One that has changed loses its proof.
 func (t *Table) Install(changes uint64, document string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,7 +122,7 @@ func (t *Table) find(namespace string) *mapping {
 	return nil
 }
 
-// Prove takes a follower's proof if it has a stamp of this process, and returns a new stamp.
+// Prove accepts a follower's proof if it has a stamp of this process, and returns a new stamp.
 func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -200,7 +200,8 @@ func (t *Table) stamp() api.Stamp {
 	return api.Stamp{Process: t.process, Mono: mono, Wall: wall}
 }
 
-// CheckWall comes before each batch of commands. Those compare only the monotonic clock, which stands still while a machine sleeps.
+// CheckWall expires the proofs that have ended by the wall clock. It runs before each batch of commands. Commands compare only the
+// monotonic clock, which stands still while a machine sleeps.
 func (t *Table) CheckWall(wall int64) {
 	if wall >= t.wallEnd.Load() {
 		t.expireAt(wall)

@@ -93,7 +93,7 @@ func (b *Budget) MayGetTight(value int) bool {
 //	1: a hundred goroutines find the budget empty. 2: they wait for the lock of one large value. 3: each copies that value.
 func (b *Budget) BeginBatch() { b.composing.Add(1) }
 
-// EndBatch follows BeginBatch when the batch is counted.
+// EndBatch ends what BeginBatch has begun, once the replies of the batch are counted.
 func (b *Budget) EndBatch() { b.composing.Add(-1) }
 
 // Keep returns how large a buffer an idle connection may keep.

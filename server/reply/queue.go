@@ -122,7 +122,7 @@ func (q *Queue) append(batch []byte) {
 // Fill completes a slot with a reply that the slot may keep. It never blocks.
 func (s *Slot) Fill(reply []byte) { s.fill(reply, true, true) }
 
-// Abort is called in place of Fill. Neither this reply nor a later one may leave, so the connection is closed.
+// Abort gives a slot up without a reply, in place of Fill. Neither this reply nor a later one may leave, so the connection is closed.
 func (s *Slot) Abort() {
 	if s.queue.Kill != nil {
 		s.queue.Kill()
@@ -196,8 +196,8 @@ func (q *Queue) Notify() {
 // Notify is that of the slot's queue.
 func (s *Slot) Notify() { s.queue.Notify() }
 
-// Collect takes the replies that are ready, for an outlet that never blocks, and ends
-// the writing that Outlet.Write began.
+// Collect removes and returns the replies that are ready, for an outlet that never blocks, and ends the writing that Outlet.Write
+// began.
 //
 // The batch goes behind the replies that wait. If none does, it is returned as rest and
 // can be written after ready. While the client does not take what was written before

@@ -34,7 +34,7 @@ func (s *Slot) hasTurn() bool {
 	return !q.writing && (s == q.first || q.held < q.maxHeld)
 }
 
-// wakeStreams follows each change that may give a slot its turn. The queue is locked.
+// wakeStreams wakes the streams that wait, after each change that may give a slot its turn. The queue is locked.
 func (q *Queue) wakeStreams() {
 	if q.changed != nil {
 		q.changed.Broadcast()

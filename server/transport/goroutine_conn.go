@@ -229,8 +229,7 @@ func (c *goroutineConn) limit(inside bool) error {
 // more.
 const idleParts = 4
 
-// idle is called after each part of the idle time, and reports whether to close the connection.
-// A client that waits for a reply is not idle.
+// idle reports whether to close the connection. It runs after each part of the idle time. A client that waits for a reply is not idle.
 func (c *goroutineConn) idle() bool {
 	c.bound = unbound
 	if c.queue.Waits() {

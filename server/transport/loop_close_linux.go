@@ -11,8 +11,8 @@ import (
 //	reads and writes ──end──▶ ending: replies that wait are written ──finish──▶ closed
 //	        └───────────────── close: at once, after an error ──────────────────▶
 
-// end is called when the client sends no more requests. It cancels parked reads. Other late
-// replies get a little time; then all ready replies are written.
+// end begins to close a connection whose client sends no more requests. It cancels parked reads. Other late replies get a little time;
+// then all ready replies are written.
 func (c *loopConn) end() {
 	if c.ending || c.closed {
 		return

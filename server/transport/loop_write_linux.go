@@ -37,8 +37,8 @@ func (c *loopConn) flush(batch []byte) {
 	}
 }
 
-// ready takes the replies that can be written out of the queue. If replies wait there, the
-// batch is added behind them; otherwise it is returned as rest.
+// ready removes the replies that can be written from the queue. If replies wait there, the batch is added behind them; otherwise it is
+// returned as rest.
 func (c *loopConn) ready(batch []byte) (ready, rest []byte) {
 	ready, rest, c.waits = c.queue.Collect(batch, len(c.unsent) > 0, c.loop.buffer)
 	return ready, rest
@@ -141,8 +141,8 @@ type late struct {
 	ready []byte
 }
 
-// collect takes the late replies of a posted connection. It returns false, and does nothing, if
-// the connection was posted for another reason.
+// collect gathers the late replies of a posted connection, for one write with those of other connections. It returns false, and does
+// nothing, if the connection was posted for another reason.
 func (l *loop) collect(c *loopConn) bool {
 	if l.ring == nil || !c.waits || len(c.unsent) > 0 || !c.begun || c.ending || c.closed || c.stopped.Load() || c.killed.Load() {
 		return false

@@ -39,7 +39,10 @@ func (c *connState) feedOnProbation(buf, room []byte) Batch {
 	b := c.handler.Feed(buf, room)
 	if c.handler.LoggedIn() {
 		c.endProbation()
-	} else if p.replied += len(b.Replies); p.replied > maxBeforeLogin {
+		return b
+	}
+	p.replied += len(b.Replies)
+	if p.replied > maxBeforeLogin {
 		c.t.Counters.LoginOverflows.Add(1)
 		c.limited(logLoginOverflow, slog.LevelWarn, "connection closed: the client keeps sending requests without a login; configure a user in the client")
 		b.Replies, b.State, b.Refused = b.Replies[:0], Close, true
@@ -47,7 +50,7 @@ func (c *connState) feedOnProbation(buf, room []byte) Batch {
 	return b
 }
 
-// endProbation is called after the login, and when the connection is closed.
+// endProbation lifts the limits that hold before the login. It also runs when the connection is closed.
 func (c *connState) endProbation() {
 	if p := c.probation; p != nil && p.timer != nil && !p.timer.Stop() {
 		c.handshakeTimedOut("login")

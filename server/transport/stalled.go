@@ -34,7 +34,7 @@ const (
 	lookEvery     = int64(250 * time.Millisecond)
 )
 
-// closeStalled is called while connections wait for memory. It closes those that keep some, and hardly send or read.
+// closeStalled closes the connections that keep memory, but hardly send or read. It runs while other connections wait for memory.
 func (t *Transport) closeStalled() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

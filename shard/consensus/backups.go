@@ -91,7 +91,7 @@ func (a *agent) assume(r *roles) {
 	}
 }
 
-// dropOldCopies precedes the end of a suspension. Config.KeepValues still holds for the values that are not durable.
+// dropOldCopies drops the values that are not durable, if a suspension that is about to end has lasted longer than Config.KeepValues.
 func (a *agent) dropOldCopies(now control.Reading) {
 	var ttl time.Duration
 	a.n.fsm.view(func(st *control.State) { ttl = st.Sessions[a.session].TTL })

@@ -43,7 +43,7 @@ func (c *crashes) save(count int) {
 	}
 }
 
-// forget is for a clean stop.
+// forget removes the count of crashes, at a clean stop.
 func (c *crashes) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +53,8 @@ func (c *crashes) forget() {
 	}
 }
 
-// countCrashes comes before the node publishes its weight.
+// countCrashes reads how often this node has crashed in a row, and lets it rest if that is often. It must run before the node
+// publishes its weight.
 func (n *Node) countCrashes() {
 	if n.cfg.CrashRest == 0 {
 		return

@@ -80,8 +80,9 @@ func (a *agent) isDrained() bool {
 	return a.movesHaveEnded()
 }
 
-// movesHaveEnded is for a stop in which no node takes shards. The end of a move takes its shard to the next epoch, so it must come
-// before the values are saved. The moves of other nodes get a moment, too: they may end here, or need this node's vote.
+// movesHaveEnded reports whether a stop in which no node takes shards may go on. The end of a move takes its shard to the next epoch,
+// so it must come before the values are saved. The moves of other nodes get a moment, too: they may end here, or need this node's
+// vote.
 func (a *agent) movesHaveEnded() bool {
 	if a.aloneSince.IsZero() {
 		a.aloneSince = time.Now()

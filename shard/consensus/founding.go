@@ -92,8 +92,8 @@ func nextFounding(self candidate, others []candidate) foundingStep {
 	return stay("%d of %d nodes have agreed that this one forms the cluster", agreed, self.Expect)
 }
 
-// found takes the next step with the candidates that replied. It returns what this node waits
-// for, or "" if it has formed the cluster.
+// found makes the next step of founding a cluster with the candidates that replied. It returns what this node waits for, or "" if it
+// has formed the cluster.
 func (n *Node) found(expect int, others []candidate) (why string, err error) {
 	self := n.candidate()
 	self.Expect = expect

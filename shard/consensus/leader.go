@@ -43,7 +43,7 @@ type leader struct {
 	queue        proposalQueue
 }
 
-// collect takes an entry that a node wants to be agreed on. It does not wait, as its callers read connections or watch a session.
+// collect queues an entry that a node wants to be agreed on. It does not wait, as its callers read connections or watch a session.
 func (l *leader) collect(e control.Entry) {
 	l.queue.add(e)
 	l.n.wakeLeader()

@@ -91,7 +91,7 @@ func (q *proposalQueue) take(sessions int, slowWrite time.Duration) (renewals []
 	return renewals, requests
 }
 
-// done is called when a request was committed, or has failed. It reports whether others are waiting.
+// done forgets a request that was committed, or has failed. It reports whether others are waiting.
 func (q *proposalQueue) done(r queuedRequest) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

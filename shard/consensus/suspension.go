@@ -70,7 +70,7 @@ func (a *agent) suspend(now control.Reading) {
 	a.n.cfg.Logger.Warn("the session was not renewed in time: this node serves nothing until the cluster has confirmed it")
 }
 
-// logResumption is called before the new end of a suspended session is noted.
+// logResumption logs that a suspended session goes on. Call it before the new end of the session is noted.
 func (a *agent) logResumption(now control.Reading) {
 	a.n.cfg.Logger.Info("the cluster has confirmed the session: this node serves again, with its values. It has removed those whose change it rejected; "+
 		"if invalidations could not reach this node meanwhile, and nobody repeats them, run leasectl flush, "+

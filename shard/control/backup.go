@@ -128,7 +128,7 @@ func (s *Shard) swapWithBackup() {
 	s.Backup, s.Next = former, Replica{}
 }
 
-// dropReplicas follows the end of a session, and returns the shards of which it had replicas.
+// dropReplicas removes the replicas of a session that has ended, and returns their shards.
 func (st *State) dropReplicas(ended shard.Session) (changed []shard.ID) {
 	for id := range shard.ID(len(st.Shards)) {
 		for _, r := range []*Replica{&st.Shards[id].Backup, &st.Shards[id].Next} {

@@ -52,7 +52,8 @@ func (c *Candidate) penalty() (sum int) {
 	return sum
 }
 
-// score is for weighted rendezvous hashing, by which a node that comes or goes changes few backups.
+// score returns the candidate's score for a shard in weighted rendezvous hashing, by which a node that comes or goes changes few
+// backups.
 func (c *Candidate) score(id shard.ID) float64 {
 	var key [8]byte
 	binary.BigEndian.PutUint64(key[:], c.seed+uint64(id))

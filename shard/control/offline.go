@@ -103,7 +103,8 @@ func (st *State) addOfflineCopy(id shard.ID, r Replica) {
 	st.Offline[id] = append(st.Offline[id], Copy{r.ID, on.Node, on.Journal()})
 }
 
-// settleOffline follows each entry, and returns the shards that it has changed.
+// settleOffline brings those offline shards back whose copies have returned or are lost, and returns the shards that it has changed.
+// It runs after each entry.
 func (st *State) settleOffline() (changed []shard.ID) {
 	for id := range st.Offline {
 		if st.settle(id) {

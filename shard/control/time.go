@@ -24,12 +24,10 @@ func deadline(sent Reading, length time.Duration) Deadline {
 	return Deadline{sent.Mono + Mono(length), sent.Wall + Wall(length)}
 }
 
-// Held is for the holder: may it still use what it holds? Either clock ends it. The monotonic
-// one can stop while a machine sleeps, and the wall clock can be set; to stop too early is
-// safe.
+// Held reports whether the holder may still use what it holds. Either clock ends it. The monotonic one can stop while a machine
+// sleeps, and the wall clock can be set; to stop too early is safe.
 func (d Deadline) Held(now Reading) bool { return now.Mono < d.Mono && now.Wall < d.Wall }
 
-// SurelyExpired is for the party that waits: has enough time passed? Only the monotonic clock
-// counts. Otherwise a step of the waiting node's wall clock would end what others hold
-// (schedule R2).
+// SurelyExpired reports whether enough time has passed for the party that waits. Only the monotonic clock counts. Otherwise a step of
+// the waiting node's wall clock would end what others hold (schedule R2).
 func SurelyExpired(since Mono, wait time.Duration, now Mono) bool { return now-since >= Mono(wait) }

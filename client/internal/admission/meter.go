@@ -31,10 +31,10 @@ func MeterOf(ctx context.Context) *Meter {
 	return m
 }
 
-// AddStatement takes the time of a statement of the program.
+// AddStatement adds the time of a statement of the program.
 func (m *Meter) AddStatement(d time.Duration) { m.statements.Add(int64(d)) }
 
-// AddPreparation takes the time of a statement that only the cache needs.
+// AddPreparation adds the time of a statement that only the cache needs.
 func (m *Meter) AddPreparation(d time.Duration) { m.preparations.Add(int64(d)) }
 
 // NoteMarkers says that the loader has done the work for the cache.
@@ -43,7 +43,7 @@ func (m *Meter) NoteMarkers() {
 	m.kind.paidForMarkers.Store(true)
 }
 
-// Finish follows a load of the keys that has succeeded.
+// Finish passes the measured times of a successful load of the keys on to their kind.
 func (m *Meter) Finish(keys []string) {
 	count := time.Duration(len(keys))
 	statements := time.Duration(m.statements.Load()) / count
@@ -98,13 +98,13 @@ func (k *Kind) WantsBare(key string) bool {
 	return runs <= sampleCount || runs%8 == 0 || k.ledgers[0].checkCost.Load() != 0 && !k.ledgers[0].bypassed.Load()
 }
 
-// NoteBare takes the time of a run without the cache. The key may be empty.
+// NoteBare records how long a statement has taken without the cache. The key may be empty.
 func (k *Kind) NoteBare(key string, d time.Duration) {
 	k.classify(key, d).addBare(d)
 	k.account.Bare.Store(k.ledgers[0].bareTime.Load())
 }
 
-// NoteBypass takes the time until the first row of any other such run. It only serves to find costly keys.
+// NoteBypass records the time until the first row of a statement that has bypassed the cache. It only serves to find costly keys.
 func (k *Kind) NoteBypass(key string, d time.Duration) {
 	if !k.ledgers[0].fits(d) {
 		k.NoteBare(key, d)

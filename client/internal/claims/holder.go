@@ -48,8 +48,8 @@ func (h *Holder) Start() {
 	h.noteUse()
 }
 
-// Ask comes before the read of a key with this shard.Hash. It returns the argument for the flag h, or 0, and the claim
-// that Claim.Granted completes.
+// Ask prepares the read of a key with this shard.Hash, so that the client may keep a copy. It returns the argument for the flag h, or
+// 0, and the claim that Claim.Granted completes.
 func (h *Holder) Ask(hash uint64) (id uint64, c Claim) {
 	h.Start()
 	last := h.last.Load()
@@ -133,7 +133,7 @@ func (h *Holder) publish(rep *conn.Reply, sent time.Time) {
 	last.next.arrive()
 }
 
-// fail follows a request without notices. It keeps the claims, and lets the waiting readers go.
+// fail marks the holder as failing, after a request that has brought no notices. It keeps the claims, and lets the waiting readers go.
 func (h *Holder) fail() {
 	h.failing.Store(true)
 	last := h.last.Load()

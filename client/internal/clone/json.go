@@ -14,8 +14,8 @@ import (
 	"github.com/leasecache/leasecache/client/internal/typeinfo"
 )
 
-// ThroughJSON takes a value that encoding/json has encoded, and returns what that would decode, if it has the same data in the
-// same form. It looks only at the places where the type could lose something, such as a string or a time.
+// ThroughJSON returns what encoding/json would decode from a value that it has encoded, if the result has the same data in the same
+// form. It looks only at the places where the type could lose something, such as a string or a time.
 //
 // It judges nothing: when in doubt it returns nil, and the caller must decode and compare.
 func ThroughJSON[T any](value *T) *T {
@@ -155,7 +155,8 @@ func (all jsonPlans) documents(t reflect.Type) func(reflect.Value) bool {
 	}
 }
 
-// clearSigns takes a field that JSON omits if it is zero. A negative zero is one too, and returns without its sign.
+// clearSigns replaces a negative zero by a positive one, in a field that JSON omits if it is zero. A negative zero is one too, and
+// returns without its sign.
 func clearSigns(v reflect.Value) bool {
 	if v.IsZero() {
 		typeinfo.Exposed(v).SetZero()
@@ -175,7 +176,7 @@ func keepsTime(v reflect.Value) bool {
 	return err == nil && !was.IsZero() && t.UnmarshalText(text) == nil && t.Equal(was) && exact.HasSameZone(was, *t)
 }
 
-// keepsOwnText takes a flat value that encodes itself as a text, such as a UUID.
+// keepsOwnText reports whether a flat value that encodes itself as a text, such as a UUID, decodes to an equal value.
 func keepsOwnText(v reflect.Value, textOf func(any) ([]byte, error)) bool {
 	defer func() { _ = recover() }() // the caller's decoding reports it
 	text, err := textOf(v.Addr().Interface())

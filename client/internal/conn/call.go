@@ -280,9 +280,8 @@ func (c *Conn) Await(ctx context.Context, k *Call, orphan func() Orphan) (arrive
 	return repliesOf(k.state.Load()), err
 }
 
-// leave is called when the caller stops waiting. orphan, which may be nil, gets the replies that have
-// not arrived. The connection's reader calls it, so it must not block. If left is false, the call
-// has just ended.
+// leave gives a call up, because its caller stops waiting. orphan, which may be nil, gets the replies that have not arrived. The
+// connection's reader calls it, so it must not block. If left is false, the call has just ended.
 func (k *Call) leave(orphan Orphan) (left bool) {
 	k.orphan = orphan
 	for {

@@ -18,7 +18,7 @@ type Outage struct {
 	err  error // of the last attempt, while down
 }
 
-// Failed is called when a connection could not be made.
+// Failed records that a connection could not be made, and logs the beginning of an outage.
 func (o *Outage) Failed(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -39,7 +39,7 @@ func (o *Outage) explain(ended error) error {
 	return fmt.Errorf("%w; the last attempt to connect failed: %w", ended, o.err)
 }
 
-// ended is called when a connection was made.
+// ended records that a connection was made, and logs the end of an outage.
 func (o *Outage) ended() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -40,8 +40,8 @@ func (r *Reply) RefusesSign() bool {
 	return r.Code == protocol.CodeQU && r.Reason != 0 || r.Code == protocol.CodeClientError && r.Text == protocol.TextNoSigns
 }
 
-// set takes what the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get
-// become those to lg with the same meaning; only a miss without a lease remains an LVALUE.
+// set copies the fields that the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get become
+// those to lg with the same meaning; only a miss without a lease remains an LVALUE.
 func (r *Reply) set(from *protocol.Reply) {
 	r.Code, r.Flags, r.Version, r.TTL, r.Token, r.Length = from.Code, from.ClientFlags, from.Version, from.TTL, from.Token, from.For
 	r.Won, r.X, r.Leased, r.Doubt, r.Reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason

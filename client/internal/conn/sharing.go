@@ -71,7 +71,7 @@ func isAhead(end *atomic.Int64) bool {
 	return until != 0 && int64(time.Since(origin)) < until
 }
 
-// noteTripLocked takes a call that has its replies. The first few are enough.
+// noteTripLocked measures the round trip of a call that has its replies, to find the shortest one. The first few are enough.
 func (c *Conn) noteTripLocked(k *Call) {
 	const samples = 16
 	if c.mu.trips == samples {
@@ -84,8 +84,8 @@ func (c *Conn) noteTripLocked(k *Call) {
 	}
 }
 
-// noteCrowd is called when all replies of a read are delivered, and notes whether they were for many callers. One call of
-// match cannot tell, because receiveHits interrupts it in each list.
+// noteCrowd records whether the replies of one read from the socket were for many callers. One call of match cannot tell, because
+// receiveHits interrupts it in each list.
 func (c *Conn) noteCrowd() {
 	r := &c.receiver
 	switch {

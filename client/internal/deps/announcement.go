@@ -33,7 +33,7 @@ func (a *announcementCopy) covers(recorded parts.Digest) bool {
 	return a != nil && (a.digest == recorded || a.Continues(recorded))
 }
 
-// keepCopy takes the announcement that has just been read.
+// keepCopy keeps the announcement that has just been read, and returns the kept copy.
 func (c *Checker) keepCopy(p *Part) *announcementCopy {
 	a := &announcementCopy{Part: *p, digest: parts.DigestOf(p.Flags, p.Data)}
 	if last := c.announcement.Load(); last != nil && last.digest == a.digest {

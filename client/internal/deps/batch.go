@@ -66,8 +66,8 @@ func (b *batch) place(key string, isAnchor bool) int {
 	return len(b.parts) - 1
 }
 
-// complete follows the reads. It fetches the parts that have a new identity, so that seen has the digest of each
-// part that exists, except for anchors.
+// complete finishes a batch after its reads. It fetches the parts that have a new identity, so that seen has the digest of each part
+// that exists, except for anchors.
 func (b *batch) complete(ctx context.Context) {
 	b.completed = true
 	var fetches []Part

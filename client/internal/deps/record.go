@@ -78,7 +78,7 @@ func (r *Recorder) UseDatabase(db Database, checker *Checker) bool {
 // Uncache keeps the loader's result out of the cache.
 func (r *Recorder) Uncache() { r.fail(nil) }
 
-// AddMarker takes a marker that was just read.
+// AddMarker records a marker that was just read as a part of the value.
 func (r *Recorder) AddMarker(m *Part) {
 	digest := parts.DigestOf(m.Flags, m.Data)
 	r.source.checker.seen.Put(m.Key, seenPart{identity: m.Identity, digest: digest})
@@ -99,8 +99,8 @@ func (r *Recorder) AddChecked(keys []string) (others []string) {
 	return others
 }
 
-// ReadFirst comes before the loader's queries, and records parts that count only for the keys that name them in partsOf. It calls
-// read for those that the reader has not just found.
+// ReadFirst records parts that count only for the keys that name them in partsOf. Call it before the loader's queries. It calls read
+// for those that the reader has not just found.
 func (r *Recorder) ReadFirst(ctx context.Context, partsOf map[string][]string, read func(context.Context, []string) error) error {
 	all := slices.Concat(slices.Collect(maps.Values(partsOf))...)
 	slices.Sort(all)

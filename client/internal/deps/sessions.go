@@ -13,12 +13,12 @@ import (
 //
 //	1: a program fills a key. 2: another has that kind, and a role that may not read the table. 3: it gets a hit.
 
-// AddSession takes the Database.Session with which a statement runs.
+// AddSession records the Database.Session with which a statement runs, as a part of the value.
 func (r *Recorder) AddSession(session string) {
 	r.addAll(parts.List{reserved.SessionPrefix + session: {}})
 }
 
-// learnSessions takes the parts of a load.
+// learnSessions remembers the sessions and statements among the parts of a load, so that later hits can be compared with them.
 func (s *Source) learnSessions(all parts.List) {
 	for key := range all {
 		if session, isSession := strings.CutPrefix(key, reserved.SessionPrefix); isSession && !s.statements.learn(session) {

@@ -27,7 +27,7 @@ const (
 // Build returns the name of this program's build. The first call reads the executable.
 var Build = sync.OnceValue(func() string { return fmt.Sprintf("%.8x", executable.Digest()) })
 
-// AddStatements takes a digest of all statements of a load.
+// AddStatements records a digest of all statements of a load, together with the program's build.
 func (r *Recorder) AddStatements(digest string) { r.AddSession(Build() + buildSeparator + digest) }
 
 // ranStatements has the digests that the values of a Source have had.

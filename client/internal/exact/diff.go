@@ -15,8 +15,9 @@ import (
 	"github.com/leasecache/leasecache/client/internal/typeinfo"
 )
 
-// Diff takes pointers to a value and to its decoded JSON, in which compare.Values has found no loss. It leaves out the fields with the
-// allowed names. The result is empty if the JSON needs no repair, and the error names a place that cannot have one.
+// Diff returns the repairs that turn a decoded value back into the original. It gets pointers to both, between which compare.Values
+// has found no loss. It leaves out the fields with the allowed names. The result is empty if the JSON needs no repair, and the error
+// names a place that cannot have one.
 func Diff(was, is any, allowed []string) (repairs []byte, _ error) {
 	d := differ{allowed: allowed}
 	if err := d.value(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()); err != nil {

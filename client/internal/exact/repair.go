@@ -111,7 +111,7 @@ func (r *reader) value(v reflect.Value, op byte, depth int) {
 	}
 }
 
-// part takes a step into v, and applies the repair that follows.
+// part reads which field, element or entry of v comes next, and applies its repair.
 func (r *reader) part(v reflect.Value, depth int) {
 	switch v.Kind() {
 	case reflect.Struct:

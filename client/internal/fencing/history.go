@@ -107,14 +107,16 @@ func (p *probe) await(ctx context.Context, due time.Time) error {
 	return ctx.Err()
 }
 
-// awaitAnswer follows another answer of the database. After a slow login, the probe for which reads wait gets its patience anew.
+// awaitAnswer waits for the probe that reads are waiting for, once the database has answered another question. After a slow login, the
+// probe for which reads wait gets its patience anew.
 func (h *history) awaitAnswer(ctx context.Context) {
 	if p := h.newest.Load(); p != nil && p.awaited {
 		p.endsWithin(ctx, probePatience)
 	}
 }
 
-// probeIfDue is called at each tick. A read may have begun a probe since the last one.
+// probeIfDue begins a probe if the last one is old enough. The timer calls it at each tick. A read may have begun a probe since the
+// last one.
 func (f *Fences) probeIfDue(ctx context.Context) {
 	if p := f.history.newest.Load(); p != nil && time.Since(p.began) >= p.pause+tickEvery/2 {
 		f.beginProbe(ctx, p)

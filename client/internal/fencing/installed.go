@@ -166,7 +166,7 @@ func IsUnanswered(err error) bool {
 	return errors.As(err, new(Unanswered)) || errors.As(err, new(net.Error)) || base.IsContextEnd(err)
 }
 
-// confirmFence takes the error of Installed. It returns the error for the answer that follows before, and logs what has changed.
+// confirmFence turns the error of Installed into that of the next answer, and logs what has changed since the answer before.
 func (f *Fences) confirmFence(ctx context.Context, cluster conn.Cluster, before *answer, err error) error {
 	log := f.config.Warnings.Logger()
 	var was error

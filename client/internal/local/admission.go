@@ -41,7 +41,7 @@ func (names recentNames) add(name uint64) (found bool) {
 	return false
 }
 
-// Wants takes a name without a usable copy, and reports whether its read should ask for one.
+// Wants reports whether the read of a name without a usable copy should ask for one.
 func (m *Memory) Wants(name uint64) bool {
 	names := m.missed.Load()
 	return names == nil || names.add(name)

@@ -37,7 +37,8 @@ type Value interface {
 	Stored() (flags uint32, data string)
 }
 
-// NewCopy takes a hit that has passed its check, and the claim on its key. It returns nil unless all parts have claims too:
+// NewCopy makes an in-process copy of a hit that has passed its check, with the claim on its key. It returns nil unless all parts have
+// claims too:
 //
 //	1 C keeps a page that was made from k. 2 A writer of k waits only for the holders of k. 3 C reads the old page.
 func NewCopy(h *deps.Hit, own claims.Claim, version uint64) *Copy {
@@ -60,7 +61,8 @@ func (m *Memory) Confirms(ctx context.Context, s *deps.Source, c *Copy, began ti
 	return m.config.Admit(ctx, began) && (!c.hasQueries || s.OwnsUnder(ctx, c.announcement))
 }
 
-// holds takes the client's newest claim on the announcement, so that a copy outlives the follower's refreshes of that key.
+// holds reports whether all claims of a copy are still valid. For the announcement it uses the client's newest claim, so that a copy
+// outlives the follower's refreshes of that key.
 func (m *Memory) holds(c *Copy, now claims.Instant) bool {
 	for i := range c.claims {
 		if !c.claims[i].Holds(now) {

@@ -73,7 +73,7 @@ func (b *Benefit) Weight() (weight int64, looks bool) {
 	return 0, b.debt.Load() < credit
 }
 
-// Add takes the result of a lookup for a value of some bytes.
+// Add updates the account with the result of one lookup, for a value of some bytes.
 func (b *Benefit) Add(weight int64, bytes int, pays bool) {
 	if weight == 0 {
 		return

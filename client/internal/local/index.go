@@ -42,7 +42,7 @@ func (x *index) get(name uint64) *Copy {
 	return s.copy.Load()
 }
 
-// add takes a copy whose name has none.
+// add inserts a copy. The index must have no copy with that name.
 func (x *index) add(c *Copy) {
 	t, name := x.tableOf(c.name)
 	if all := t.slots.Load(); all == nil || t.named >= len(*all)*3/4 {

@@ -40,7 +40,7 @@ const (
 	maxStatement              = 200 // bytes
 )
 
-// Hit takes the time of a hit, and that of its bare statement.
+// Hit records the time of a hit, and that of the statement that it has spared.
 func (l *Ledger) Hit(took, bare time.Duration) {
 	l.hitTime.Add(int64(took))
 	l.avoided.Add(int64(bare))
@@ -48,7 +48,7 @@ func (l *Ledger) Hit(took, bare time.Duration) {
 	l.change()
 }
 
-// Miss takes the time by which a miss, or a new connection, was slower than with the bare driver.
+// Miss records the time by which a miss, or a new connection, was slower than with the bare driver.
 func (l *Ledger) Miss(extra time.Duration) {
 	l.missTime.Add(int64(max(extra, 0)))
 	l.change()
@@ -57,7 +57,7 @@ func (l *Ledger) Miss(extra time.Duration) {
 // Statement counts one that only the cache needs.
 func (l *Ledger) Statement() { l.added.Add(1) }
 
-// Wait takes the time that a write has waited for its barrier. The statement has no literals, and may be empty.
+// Wait records the time that a write has waited for its barrier. The statement has no literals, and may be empty.
 func (l *Ledger) Wait(statement string, took time.Duration) {
 	l.writeWait.Add(int64(took))
 	defer l.change()

@@ -81,7 +81,7 @@ func (t *Transport) Counts() map[string]Counts {
 
 const reportDelay = 3 * time.Second
 
-// reportSoon is called for each request. An idle store has no timer.
+// reportSoon schedules a report of the store's counts, unless one is due already. Each request calls it. An idle store has no timer.
 func (s Sender) reportSoon() {
 	c := s.counts
 	if s.Report == nil || c.reportDue.Load() || c.reportDue.Swap(true) {

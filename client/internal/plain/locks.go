@@ -11,7 +11,8 @@ type Locks struct {
 	closed atomic.Bool
 }
 
-// Begin precedes an attempt to take a lock. It returns false if the client is closing; otherwise End must follow.
+// Begin counts an attempt to take a lock, so that Close waits for it. It returns false if the client is closing; otherwise End must
+// follow.
 func (l *Locks) Begin() bool {
 	l.held.Add(1)
 	if l.closed.Load() {

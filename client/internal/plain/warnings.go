@@ -9,7 +9,8 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// WarnOfFallingTokens is called by the holder of a lock. The program may not use the token, so even a strict client goes on.
+// WarnOfFallingTokens warns once if the node is ephemeral, because the tokens of locks may then fall after a restart. The program may
+// not use the token, so even a strict client goes on.
 func (s Sender) WarnOfFallingTokens(ctx context.Context) {
 	if s.Router.LastMap() == nil {
 		_, _ = s.Router.Cluster(ctx) // after an error, the next holder asks

@@ -26,7 +26,7 @@ type Rows struct {
 	types []*sql.ColumnType
 }
 
-// NewRows takes the result of a query. After an error, the rows are closed.
+// NewRows wraps the result of a query. After an error, the rows are closed.
 func NewRows(rows *sql.Rows, err error) (*Rows, error) {
 	if err != nil {
 		return nil, err

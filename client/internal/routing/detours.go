@@ -70,7 +70,8 @@ func (d *detours) close(why error, drop func(detour, *conn.Pool) bool) {
 	}
 }
 
-// endWaits follows the adoption of a map. It ends the requests that wait for a node that hangs and whose shards have new owners, so that they go there.
+// endWaits runs after the router has adopted a map. It ends the requests that wait for a node that hangs and whose shards have new
+// owners, so that they go there.
 //
 // Detours to a node that has stopped or crashed get their replies, because the forwarding node is about to try the new owner:
 //
@@ -121,7 +122,8 @@ func (w *route) confirmsLoss(refusal *conn.Reply) bool {
 	return w.owner.health.replied.Load() && w.owner.health.inTrouble()
 }
 
-// noteLoss is called when the last attempt of a request was not served.
+// noteLoss marks a key's owner as lost, and waits in the background until it serves again. Call it when the last attempt of a request
+// was not served.
 func (rt *Router) noteLoss(w *route) {
 	owner := w.owner
 	if owner != nil && !w.direct && !w.persistent && owner.health.lost.CompareAndSwap(nil, new(time.Now())) {

@@ -66,7 +66,7 @@ func (f *FirstAttempt) Accept(ctx context.Context) {
 	f.router.heard(f.route.node)
 }
 
-// Resume takes the request again, and returns what Do would, after the repetitions that are needed.
+// Resume completes a request whose first attempt has ended. It repeats the request if needed, and returns what Do would.
 func (f *FirstAttempt) Resume(ctx context.Context, r *protocol.Request, late LateReply) (conn.Reply, *conn.Conn, error) {
 	if f.on == nil {
 		return conn.Reply{}, nil, f.err

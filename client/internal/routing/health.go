@@ -58,7 +58,7 @@ func (h *health) hangs() bool {
 // trouble is 0 for a node that is not in trouble, and else higher the worse it is.
 func (h *health) trouble() int32 { return max(h.state.Load()-stateReplying, 0) }
 
-// heard is called for each reply.
+// heard records that a node has replied, which ends its outage.
 func (rt *Router) heard(n *node) {
 	if n.health.mute.Load() {
 		n.health.mute.Store(false)
@@ -77,7 +77,7 @@ func (rt *Router) heard(n *node) {
 	}
 }
 
-// unanswered is called for each request without a reply. err says why.
+// unanswered records that a request to a node got no reply, and begins to probe that node. err says why.
 func (rt *Router) unanswered(n *node, err error) {
 	for _, other := range []error{errSilent, errNodeRemoved, conn.ErrGarbage, context.Canceled, ErrClosed, conn.ErrLogin, conn.ErrTLS, ErrOtherCluster} {
 		if errors.Is(err, other) {
@@ -179,8 +179,8 @@ func (rt *Router) awayFor() time.Duration {
 	return 0
 }
 
-// AwaySince is called after requests that were sent at start: if the first error is theirs, the outage began
-// then, and not when their time was over.
+// AwaySince dates the present outage back to start, when the failed requests were sent. Otherwise it would begin only when their time
+// was over.
 func (rt *Router) AwaySince(start time.Time) {
 	if since := rt.lost.Load(); since != nil && start.Before(*since) {
 		rt.lost.CompareAndSwap(since, &start)

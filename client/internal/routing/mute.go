@@ -17,7 +17,8 @@ import (
 
 var errMute = errors.New("the node is not replying; reads skip it until it does")
 
-// skipsMuteOwner takes a read that may go to the database.
+// skipsMuteOwner reports whether a read that may go to the database should skip the key's owner, because that node has stopped
+// replying.
 func (rt *Router) skipsMuteOwner(owner *node, key []byte) bool {
 	if owner == nil {
 		return false

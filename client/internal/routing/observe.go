@@ -41,7 +41,7 @@ func (rt *Router) nodeError(rep *conn.Reply) error {
 	return rt.config.ReplyError(rep)
 }
 
-// requested is called when a request has a reply or an error.
+// requested tells the observer of a request that has a reply or an error.
 func (rt *Router) requested(ctx context.Context, addr string, r *protocol.Request, began time.Time, rep *conn.Reply, err error) {
 	if observe := rt.observer.Load(); observe != nil {
 		if err == nil {
@@ -80,7 +80,7 @@ func (rt *Router) requestedAll(ctx context.Context, p *part) {
 	}
 }
 
-// unconnected is called when there was no connection for a request. began is from clock.
+// unconnected tells the observer that there was no connection for a request. began is from clock.
 func (rt *Router) unconnected(ctx context.Context, n *node, began time.Time, err error) {
 	if !began.IsZero() {
 		(*rt.observer.Load())(ctx, Event{Command: "connect", Node: n.shared.Addr, Duration: time.Since(began), Err: err})

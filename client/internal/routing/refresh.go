@@ -98,9 +98,10 @@ func (rt *Router) refreshLoop() {
 		if now != before {
 			pause = refreshInterval
 		}
+		troubled = cmp.Or(troubled, time.Now())
 		if !now.expectsTakeover() {
 			troubled = time.Time{}
-		} else if troubled = cmp.Or(troubled, time.Now()); time.Since(troubled) < rt.config.RetryFor {
+		} else if time.Since(troubled) < rt.config.RetryFor {
 			pause = min(pause, takeoverInterval)
 			rt.RefreshSoon()
 		}

@@ -11,12 +11,12 @@ import (
 
 var pageFinder atomic.Pointer[func() context.Context]
 
-// FindPagesWith is called by package pagecache. The function returns the context of the handler for which the calling goroutine
-// works, or nil.
+// FindPagesWith registers the function by which package pagecache finds a running page. The function returns the context of the
+// handler for which the calling goroutine works, or nil.
 func FindPagesWith(find func() context.Context) { pageFinder.Store(&find) }
 
-// ForAdopted takes the context of a page's handler. With the result, a read that cannot be cached leaves the page cached, because it
-// may be background work that the page does not show.
+// ForAdopted derives a context from that of a page's handler, for a read that was made without it. With the result, a read that cannot
+// be cached leaves the page cached, because it may be background work that the page does not show.
 func ForAdopted(ctx context.Context) context.Context {
 	return enter(ctx, &Scope{isPage: Of(ctx).IsPage(), isAdopted: true})
 }

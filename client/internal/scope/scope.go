@@ -182,7 +182,8 @@ func (s *Scope) NoteInvalidation() {
 // HasInvalidated reports whether NoteInvalidation was called for this page.
 func (s *Scope) HasInvalidated() bool { return s.invalidated.Load() }
 
-// UncachePage comes before a write, or a read that is no part. It has no effect on other loaders, whose writers name their keys.
+// UncachePage prevents the caching of the page that is being rendered. Call it before a write, or before a read that is no part. It
+// has no effect on other loaders, whose writers name their keys.
 func (s *Scope) UncachePage() {
 	if s.IsPage() {
 		s.loader.uncached.Store(true)

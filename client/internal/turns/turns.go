@@ -239,7 +239,7 @@ func (t *Turn) End() {
 	}
 }
 
-// release takes a turn out of its queue, or gives its places to the next waiters.
+// release removes a turn from its queue, or gives its places to the next waiters.
 func (t *Turn) release() {
 	q := t.queues
 	q.mu.Lock()

@@ -29,7 +29,7 @@ const (
 
 func (w *window) places() int { return w.least + int(w.extra) }
 
-// committed takes the commit of one of several holders.
+// committed adapts the window to the time that one of several holders has needed to commit.
 func (w *window) committed(t *Turn, holders int, hasWaiters bool) {
 	now := time.Now()
 	w.last = now.Sub(t.began)

@@ -11,7 +11,7 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// DroppedMember takes stored JSON and the value that Decode has made of it. It returns the name of a member that has data and no
+// DroppedMember compares stored JSON with the value that Decode has made of it. It returns the name of a member that has data and no
 // place in the value, or "".
 func DroppedMember[V any](f *Format, data []byte, flags uint32, decoded *V) string {
 	if _, isBytes := any(decoded).(*[]byte); isBytes || !f.IsJSON() {

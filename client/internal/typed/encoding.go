@@ -56,7 +56,7 @@ func Encode[V any](f *Format, value *V) (e Encoded[V], _ *warning.Cause, err err
 	return pack(f, body, nil, decoded), nil, nil
 }
 
-// withLikelyCause takes the error of a value that does not come back.
+// withLikelyCause adds the likely cause and its fix to the error of a value that does not decode to itself.
 func withLikelyCause[V any](f *Format, err error) error {
 	if !f.IsJSON() {
 		return err

@@ -14,7 +14,7 @@ func Lower(text string) string { return strings.ToLower(strings.TrimRight(text, 
 // HasText reports whether the ids are strings, or have a string among their fields.
 func (f *idFields) HasText() bool { return slices.Contains(f.isText, true) }
 
-// LowerID takes an escaped id, and applies Lower to its strings. It also returns those that this has changed.
+// LowerID applies Lower to the strings of an escaped id. It also returns those that this has changed.
 func (f *idFields) LowerID(id string) (lower string, changed []string) {
 	if !strings.ContainsFunc(id, func(r rune) bool { return r == '%' || r > unicode.MaxASCII || unicode.IsUpper(r) }) {
 		return id, nil

@@ -54,7 +54,7 @@ func (s spelling) leaf(isText bool, p part) (part, error) {
 	return p, nil
 }
 
-// noteNullable takes a struct whose fields are spelled.
+// noteNullable records whether a struct in an id is a nullable type of a database driver.
 func (s spelling) noteNullable(t reflect.Type) {
 	valid, hasValid := t.FieldByName("Valid")
 	if !hasValid || len(valid.Index) > 1 || valid.Type.Kind() != reflect.Bool || !reflect.PointerTo(t).Implements(valuer) {

@@ -97,7 +97,7 @@ func (r *sentRows) ColumnTypeDatabaseTypeName(i int) string {
 
 const packedFieldSize = 18
 
-// unpackField takes a result of ColumnTypeDatabaseTypeName.
+// unpackField restores the description of a field from what ColumnTypeDatabaseTypeName has returned.
 func unpackField(name, typeName string) pgconn.FieldDescription {
 	var packed [packedFieldSize]byte
 	copy(packed[:], typeName)

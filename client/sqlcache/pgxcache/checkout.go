@@ -138,7 +138,8 @@ func (c *checkout) isInTransaction() bool {
 	return !c.conn.IsClosed() && c.conn.PgConn().TxStatus() != 'I'
 }
 
-// prepare comes before each statement. It returns false if pgx will refuse the statement without sending it.
+// prepare brings the connector's view of the transaction up to date before a statement. It returns false if pgx will refuse the
+// statement without sending it.
 func (c *checkout) prepare(ctx context.Context) bool {
 	if c.isReleased || c.open != nil || c.conn.IsClosed() {
 		return false
@@ -157,7 +158,7 @@ func (c *checkout) showBusy() (undo func()) {
 	return func() { _ = pipeline.Close() } // it is empty
 }
 
-// closedResult follows the end of the rows or the batch.
+// closedResult records that the rows or the batch have ended, and releases the connection if nothing else needs it.
 func (c *checkout) closedResult() {
 	c.open = nil
 	c.releaseUnlessOpen()

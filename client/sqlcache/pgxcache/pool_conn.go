@@ -21,7 +21,7 @@ func (c *PoolConn) Conn() *pgx.Conn {
 	return c.checkout.acquired.Conn()
 }
 
-// Hijack takes the connection out of its pool. Its further writes count as those of another program.
+// Hijack removes the connection from its pool, and returns it. Its further writes count as those of another program.
 func (c *PoolConn) Hijack() *pgx.Conn { return c.checkout.hijack() }
 
 // Query is like Pool.Query.

@@ -104,7 +104,7 @@ func (h *hitFeed) TypeMap() *pgtype.Map {
 	return h.types
 }
 
-// Conn takes a connection if the hit has needed none. The result is nil if that fails.
+// Conn returns the connection of the rows, and acquires one if the hit has needed none. The result is nil if that fails.
 func (h *hitFeed) Conn() *pgx.Conn {
 	c := h.checkout
 	if c.acquired != nil {

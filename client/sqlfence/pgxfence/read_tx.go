@@ -56,7 +56,7 @@ func (t *readTx) Commit(ctx context.Context) error {
 	return nil
 }
 
-// session is for the check for migrations.
+// session returns the session on which the check for migrations runs.
 func (t *readTx) session() pgsql.Session { return idleSession{session{t.conn.PgConn()}} }
 
 // idleSession is a session whose first statement finds out whether the loader has left rows open.

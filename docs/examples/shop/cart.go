@@ -15,7 +15,7 @@ type Cart map[int64]int64
 // cartLife counts from the last use of a cart.
 const cartLife = 24 * time.Hour
 
-// MayLoseCarts is for a trial, whose cache has no durable keys. Call it before the first request.
+// MayLoseCarts lets carts be stored without durable keys, for a trial. Call it before the first request.
 func (s *Shop) MayLoseCarts() { s.carts = s.carts.MayLose() }
 
 // Cart returns an empty cart if the customer has none. While the cache is unreachable it

@@ -84,7 +84,7 @@ func (t *Tier) expire(r *request) {
 	}
 }
 
-// Recycle takes back a row of Read that is not used any more, so that the next read leaves no garbage.
+// Recycle returns the buffer of a row from Read that is not used any more, so that the next read leaves no garbage.
 func (t *Tier) Recycle(row []byte) {
 	const longest = 16 << 10
 	if row != nil && cap(row) <= longest {

@@ -51,7 +51,7 @@ func (d *DB) Shrink(rowBytes, limit int64) {
 	})
 }
 
-// shrink takes its steps until the files are within the limit. isDone is false if it should be repeated.
+// shrink replaces logs and compacts until the files are within the limit. isDone is false if it should be repeated.
 func (d *DB) shrink(ctx context.Context, rowBytes, limit int64) (isDone bool, err error) {
 	// The first new log reuses a file, which may be large. The second one finds none to reuse.
 	for _, step := range []func(context.Context) error{d.replaceLogs, d.replaceLogs, d.compact} {

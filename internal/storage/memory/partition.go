@@ -307,7 +307,7 @@ func (p *Partition) markDead(at int) {
 	p.seg.release(at, room)
 }
 
-// append takes size bytes in segment i, which has room for them.
+// append reserves size bytes in segment i, which has room for them, and returns their location.
 func (p *Partition) append(i, size int, expires int64) int {
 	to := p.seg.append(i, size, expires)
 	p.live += size

@@ -28,7 +28,7 @@ func (h *homes) init(x *index) {
 	h.follow(x)
 }
 
-// follow is called after the size of the table has changed.
+// follow copies the layout of the table, after its size has changed.
 func (h *homes) follow(x *index) {
 	h.frontier.Store(x.frontier)
 	h.low.Store(uint64(x.low))

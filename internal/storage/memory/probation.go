@@ -29,7 +29,7 @@ func (p *Partition) probationShare() int {
 	return max(1, p.seg.limit*(leastProbation+p.split.extra)/100)
 }
 
-// noteMiss is called for a key that is needed and absent.
+// noteMiss counts a miss for the queue from which its key was evicted, if that is still known.
 func (p *Partition) noteMiss(hash uint64) {
 	if from, ok := p.ghosts.miss(hash); ok {
 		p.split.missed[from-probation]++

@@ -23,7 +23,7 @@ func (c *Cache) VoidIf(f func(key []byte, it Item) bool) {
 	}
 }
 
-// reap is called before a record of some size is appended.
+// reap frees expired records, before a record of some size is appended.
 func (p *Partition) reap(size int) {
 	r := &p.reaper
 	r.pause -= size

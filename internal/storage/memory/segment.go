@@ -118,7 +118,7 @@ func (s *segments) roomIn(i int) int {
 	return s.size - int(s.all[i].tail)
 }
 
-// open takes an empty segment for a use, if there is one.
+// open assigns an empty segment to a use, if there is one.
 func (s *segments) open(u use) (int, bool) {
 	var i int
 	switch {
@@ -155,8 +155,8 @@ func (s *segments) busy(i int, u use) bool {
 	return false
 }
 
-// stopFilling takes the queues' heads and sweeps from them. A segment that is being filled has room only for its own queue,
-// and cannot be emptied. In a small partition, these segments have most of the room.
+// stopFilling closes the segments that the queues are filling or sweeping. A segment that is being filled has room only for its own
+// queue, and cannot be emptied. In a small partition, these segments have most of the room.
 func (s *segments) stopFilling() {
 	for i := range s.queues {
 		q := &s.queues[i]
@@ -213,7 +213,7 @@ func (s *segments) done(i int) {
 	}
 }
 
-// append takes room for a record in segment i, which has enough, and returns its location.
+// append reserves room for a record in segment i, which has enough, and returns its location.
 func (s *segments) append(i, room int, expires int64) int {
 	g := &s.all[i]
 	at := i*s.size + int(g.tail)

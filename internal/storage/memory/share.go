@@ -109,7 +109,7 @@ func (p *Partition) extend(n int) error {
 	return nil
 }
 
-// askForMore is called when the partition is about to evict because the pool is empty.
+// askForMore asks the pool for memory, when the partition is about to evict because the pool is empty.
 func (p *Partition) askForMore() {
 	if !p.asked && p.pool.crowded != nil && p.entitled() {
 		p.asked = true

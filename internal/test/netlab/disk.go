@@ -34,7 +34,7 @@ func NewDisk(t testing.TB, bytes int64) *Disk {
 
 func (d *Disk) filler() string { return filepath.Join(d.Dir, "full") }
 
-// Fill takes all free space but spare bytes.
+// Fill uses up all free space of the disk, except for spare bytes.
 func (d *Disk) Fill(spare int64) {
 	d.t.Helper()
 	f, err := os.Create(d.filler())

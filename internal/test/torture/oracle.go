@@ -89,7 +89,8 @@ func beginInvalidation(rows ...*row) invalidation {
 	return in
 }
 
-// acknowledged is called after the reply that confirms the invalidation, and never after an error.
+// acknowledged raises the lowest version that the rows may still show. Call it after the reply that confirms the invalidation, and
+// never after an error.
 func (in invalidation) acknowledged(reason string) {
 	for i, r := range in.rows {
 		r.raise(in.versions[i], reason)

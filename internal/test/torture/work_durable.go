@@ -51,7 +51,7 @@ func (r *run) declare(req api.DurableRequest) {
 	})
 }
 
-// endDurable is for the lane of the nodes. Each node gets less memory at its next start.
+// endDurable removes the durable prefixes, as a fault in the lane of the nodes. Each node gets less memory at its next start.
 func (r *run) endDurable() {
 	if r.only != "" || r.durable.removed || r.durable.checked.Load() < keepers {
 		return

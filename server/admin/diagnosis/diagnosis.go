@@ -118,8 +118,8 @@ type (
 	memberCheck func(*api.Overview, *api.Member) findings
 )
 
-// afterLoss is for a check that blames clients for what also happens when a node fails: loads and intents are cut off, and many
-// readers miss at once.
+// afterLoss wraps a check that blames clients, and adds a recent loss of a node as the likely cause. When a node fails, loads and
+// intents are cut off, and many readers miss at once.
 func afterLoss(run check) check {
 	return func(o *api.Overview) findings {
 		all, lost := run(o), lostValues(o, time.Minute)

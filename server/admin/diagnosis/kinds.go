@@ -69,7 +69,7 @@ func splitStores(all []api.Kind) (kinds, stores []api.Kind) {
 	return slices.DeleteFunc(all, func(k api.Kind) bool { return k.Store != nil && k.Reads == 0 }), stores
 }
 
-// unlessSeldomKinds is for a check that guesses the cause of misses. It is silent if those of seldomHits are most of them.
+// unlessSeldomKinds wraps a check that guesses the cause of misses. It is silent if those of seldomHits are most of them.
 func unlessSeldomKinds(run check) check {
 	return func(o *api.Overview) findings {
 		var explained, all float64

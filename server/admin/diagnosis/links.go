@@ -49,7 +49,10 @@ func losesPackets(o *api.Overview, m *api.Member) bool {
 		for _, l := range from.Report.Links {
 			if from.ID != m.ID && l.To != m.ID {
 				others = max(others, l.P95US)
-			} else if own++; l.P95US >= resentUS {
+				continue
+			}
+			own++
+			if l.P95US >= resentUS {
 				delayed++
 			}
 		}

@@ -175,7 +175,7 @@ func (e *executor) beginLogin(attempt access.Attempt) bool {
 	return false
 }
 
-// abandonLogin is called for a closed connection, so that no more logins wait than there are connections.
+// abandonLogin cancels the pending login of a closed connection, so that no more logins wait than there are connections.
 func (a *authState) abandonLogin() {
 	if a.pending != nil {
 		a.pending.cancel()

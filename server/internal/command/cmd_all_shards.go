@@ -140,7 +140,8 @@ func (n *Node) logFlush(now, at int64) {
 	}
 }
 
-// flushingPrefix takes the root of the flush from the grants of all users, so an owner need not know who has sent it.
+// flushingPrefix returns the operation that flushes a prefix. It derives the root of the flush from the grants of all users, so an
+// owner need not know who has sent it.
 func (n *Node) flushingPrefix(prefix string, onlyRows bool) forward.Operation {
 	root := n.Users.Table().NarrowestGrant(prefix)
 	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {

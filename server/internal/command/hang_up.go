@@ -13,7 +13,7 @@ import (
 // lastChangesFor limits how long the requests of a closed connection go on.
 const lastChangesFor = 5 * time.Second
 
-// disconnected is called when the client sends no more requests. rest has the bytes that feed did not use.
+// disconnected cleans up after a client that sends no more requests. rest has the bytes that feed did not use.
 //
 // Their fills release their leases, or readers would wait for those keys until the leases expire. Their changes are executed if
 // it was this node that made them wait:

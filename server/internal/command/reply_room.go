@@ -43,8 +43,8 @@ func (e *executor) lacksRoomFor(req *protocol.Request) bool {
 	return e.room.scarce && req.Echo.Wants('v') && e.lacksRoom(req.Key)
 }
 
-// prepareHit precedes the reply with a value. It moves the replies to a reused buffer if a large one does not fit. The former buffer may be
-// the transport's.
+// prepareHit makes room for a reply with a value. It moves the replies to a reused buffer if a large one does not fit. The former
+// buffer may be the transport's.
 func (e *executor) prepareHit(value []byte) {
 	const lines = 512
 	e.watched.valueSize = len(value)

@@ -52,5 +52,5 @@ func (w *waits) endBatch(b *transport.Batch) {
 	w.paused, w.forMemory = b.State == transport.Blocked, b.Room > 0
 }
 
-// caughtUp is called when all requests that the client has sent are executed.
+// caughtUp forgets the waits of a connection, when all requests that its client has sent are executed.
 func (w *waits) caughtUp() { w.current, w.following = wait{}, wait{} }

@@ -77,7 +77,7 @@ func storeMode(req *protocol.Request) (lease.Mode, bool) {
 	return 0, false
 }
 
-// Edit is called by the owner, under the bucket's lock.
+// Edit computes what the command makes of the key's current item. The owner calls it under the bucket's lock.
 func (ed *Editor) Edit(cur *lease.Current) lease.Edit {
 	ed.OldSize = -1
 	if cur.Found {

@@ -76,8 +76,8 @@ func (c *Conn) takeoverDeadline() time.Time {
 
 const defaultSession = 3 * time.Second
 
-// pauseIfTight follows a request that may wait for a takeover. Further ones wait in the socket then, where they take no memory
-// from other clients.
+// pauseIfTight stops reading from the connection if memory is tight, after a request that may wait for a takeover. Further ones wait
+// in the socket then, where they take no memory from other clients.
 func (c *Conn) pauseIfTight() {
 	if c.node.Budget.Tight() {
 		c.outstanding.window.charge(c.window, 0)
@@ -123,7 +123,7 @@ func (f *forwardedRequest) abandoned() bool {
 	return f.patient && !f.repeatable && !f.noReply && f.outstanding.hungUp.Load() && f.node.Clock.Now()-f.sender.Since > short
 }
 
-// appendFlushed precedes the repetition of a flush of durable keys with the shards that have executed it:
+// appendFlushed appends the shards that have executed a flush of durable keys, so that its repetition skips them. Otherwise:
 //
 //	1 `lp job:` deletes a lock. 2 B takes it. 3 The flush is repeated for a shard that was moving. 4 C takes the lock too.
 func appendFlushed(dst []byte, done route.Shards) []byte {

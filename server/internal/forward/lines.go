@@ -115,7 +115,7 @@ func (ls *lines) pass(id shard.ID) {
 	}
 }
 
-// MapChanged follows each new shard map.
+// MapChanged lets the waiting requests try again at once, after each new shard map.
 func (n *Node) MapChanged() {
 	n.lines.mu.Lock()
 	defer n.lines.mu.Unlock()

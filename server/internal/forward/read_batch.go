@@ -62,7 +62,8 @@ const (
 
 var readBatches = sync.Pool{New: func() any { return new(readBatch) }}
 
-// Release is called twice: as the last step of complete, and when the slot has left its queue.
+// Release drops one of the two references to the batch, and recycles it after the second. One is that of complete, and the other that
+// of the slot in its queue.
 func (b *readBatch) Release() {
 	if b.refs.Add(-1) > 0 {
 		return

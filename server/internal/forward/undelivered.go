@@ -203,7 +203,7 @@ func (u *undelivered) next(now int64, shards route.Shards) (batch []*owed, remov
 	return batch, removals
 }
 
-// settle takes the shards in which each removal of a batch is done, and reports whether there were any.
+// settle records the shards in which each removal of a batch is done, and reports whether there were any.
 func (u *undelivered) settle(batch []*owed, done []route.Shards) (progress bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -86,7 +86,8 @@ func (t *Table) addHolder(k *Keys, before entry, id Identity, hash uint64, key [
 	return after, true
 }
 
-// Recall is called under the lock under which a key changes. A second writer gets the recall of the first one.
+// Recall tells the holders of a key to drop their copies. Call it under the lock under which the key changes. A second writer gets the
+// recall of the first one.
 func (t *Table) Recall(k *Keys, hash uint64) *Recall {
 	last := k.lastRecall(hash)
 	if k.entries.get(hash) == (entry{}) {
@@ -97,7 +98,7 @@ func (t *Table) Recall(k *Keys, hash uint64) *Recall {
 	return t.recall(k, hash)
 }
 
-// RecallAll is for a shard that this node no longer vouches for.
+// RecallAll recalls all copies of a shard that this node no longer vouches for.
 func (t *Table) RecallAll(k *Keys) {
 	if k.entries.len() == 0 {
 		return
@@ -107,7 +108,7 @@ func (t *Table) RecallAll(k *Keys) {
 	t.recall(k, slices.Collect(k.entries.hashes())...)
 }
 
-// recall takes keys that have entries.
+// recall notifies the holders of some keys, which must have entries. It returns nil if no holder has to be awaited.
 func (t *Table) recall(k *Keys, hashes ...uint64) *Recall {
 	now := t.config.Clock()
 	r := new(Recall)

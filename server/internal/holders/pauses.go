@@ -18,7 +18,7 @@ type pauses struct {
 	timer    *time.Timer
 }
 
-// upTo takes a sign of life, and returns the total.
+// upTo records that the process runs at this time, and returns the total of its pauses.
 func (p *pauses) upTo(now time.Duration) time.Duration {
 	if gap := now - p.seen; p.watching && gap > minPause {
 		p.total += gap - beatEvery
@@ -27,7 +27,7 @@ func (p *pauses) upTo(now time.Duration) time.Duration {
 	return p.total
 }
 
-// begin takes a new wait, and returns the total before it.
+// begin counts a new wait, and returns the total of the pauses before it.
 func (p *pauses) begin(now time.Duration) time.Duration {
 	before := p.upTo(now)
 	p.waits++

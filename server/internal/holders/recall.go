@@ -70,8 +70,7 @@ func (t *Table) endWaits(h *holder) {
 	h.timer.Stop()
 }
 
-// Restart follows a flush of the keys with a prefix. It recalls all copies of the holders that may have such a key. It
-// also waits for earlier notices:
+// Restart recalls all copies of the holders that may have a key with a flushed prefix. It also waits for earlier notices:
 //
 //	1 A flush restarts C, and waits. 2 A second flush finds that C has no copies, and returns. 3 C reads its copy.
 func (t *Table) Restart(prefix string) *Recall {

@@ -14,7 +14,7 @@ type scope struct {
 // maxPrefixes tells the kinds of values of a usual program apart.
 const maxPrefixes = 16
 
-// add takes a key, and some prefixes that it does not have.
+// add widens the scope by a key. excluded has some prefixes that the key does not have.
 func (s *scope) add(key []byte, excluded []string) {
 	begins := func(prefix string) bool { return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix }
 	if s.prefixes == nil {

@@ -23,7 +23,7 @@ func (q *Queue) Owe(b *Barrier) {
 	q.owe(b)
 }
 
-// owe is called under the lock.
+// owe records that a barrier must pass before cached results are served again. The caller has the lock.
 func (q *Queue) owe(b *Barrier) {
 	if q.hasPassed(b) {
 		return
@@ -56,7 +56,7 @@ func (q *Queue) addOpenRows(b *Barrier, n int) {
 	q.hooks.Unconfirmed.OpenRows.Add(int64(n))
 }
 
-// settleOpenRows takes a barrier that has ended, under the lock.
+// settleOpenRows turns the open rows of a barrier that has ended into a debt. The caller has the lock.
 func (q *Queue) settleOpenRows(b *Barrier) {
 	if b.openRows > 0 {
 		q.owe(b)

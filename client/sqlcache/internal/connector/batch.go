@@ -42,8 +42,8 @@ func joinDistinct(texts []string) string {
 	return strings.Join(distinct, "\n;")
 }
 
-// BeforeResult comes before the program gets a result. If the batch may have committed a write or got a lock, all reads of the
-// client go to the database until End, because no barrier can be sent yet:
+// BeforeResult protects the reads of a client while a batch is open. Call it before the program gets a result. If the batch may have
+// committed a write or got a lock, all reads of the client go to the database until End, because no barrier can be sent yet:
 //
 //	1: the server commits a batch. 2: the program reads its first result. 3: it reads the row through its pool, and hits.
 func (b *Batch) BeforeResult() {
@@ -55,8 +55,8 @@ func (b *Batch) BeforeResult() {
 	}
 }
 
-// End follows the last result. The texts of a batch do not show in which order it has begun and ended transactions, so End takes
-// the state that the server has reported.
+// End sends the barrier of a batch after its last result, and waits for it. The texts of a batch do not show in which order it has
+// begun and ended transactions, so End uses the state that the server has reported.
 func (b *Batch) End(err error, isInTransaction bool) {
 	c := b.conn
 	own := c.ran(b.ctx, b.statement, b.effects, true, err)

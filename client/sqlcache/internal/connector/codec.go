@@ -55,7 +55,7 @@ func encode(all columns, rows [][]driver.Value) (_ []byte, ok bool) {
 	return w.bytes, !w.failed
 }
 
-// decode takes a value with its parts, and returns nil if that is no result.
+// decode reads a cached result from a value with its parts. It returns nil if the value is no result.
 func decode(flags uint32, data []byte) *result {
 	list, _, data := reserved.SplitParts(flags, data)
 	r := reader{stored: string(data), rest: data, failed: list == nil}

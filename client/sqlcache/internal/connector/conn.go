@@ -59,12 +59,12 @@ type Conn struct {
 	returnedAfter time.Time // the session's time of reading when returnedConns last took it
 }
 
-// NewConn takes a connection that is in no transaction. Reset must follow.
+// NewConn wraps a connection that is in no transaction. Reset must follow.
 func (k *Connector) NewConn(b Backend, t Traits) *Conn {
 	return &Conn{Traits: t, connector: k, backend: b}
 }
 
-// Reset comes before the program gets the connection from its pool. It fails only if the connection is lost.
+// Reset prepares a connection before the program gets it from its pool. It fails only if the connection is lost.
 func (c *Conn) Reset(ctx context.Context) error {
 	if c.Hooked || c.unwrapped {
 		c.alterSession()
@@ -100,7 +100,7 @@ func (c *Conn) resolveState(ctx context.Context) {
 	}
 }
 
-// Observe takes the state that the server has reported, which the texts do not always show.
+// Observe sets the state of the transaction to what the server has reported, which the texts do not always show.
 func (c *Conn) Observe(ctx context.Context, isInTransaction bool) {
 	switch {
 	case isInTransaction:
@@ -153,7 +153,7 @@ func (c *Conn) Rollback(ctx context.Context, rollback func() error) error {
 	return err
 }
 
-// ended follows the end of a transaction, with the error of that step.
+// ended waits for the barrier of a transaction that has ended. err is the error of that last step.
 func (c *Conn) ended(ctx context.Context, err error) {
 	c.state = sqldeps.Idle
 	c.await(ctx, c.settle(err))

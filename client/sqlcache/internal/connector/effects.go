@@ -46,7 +46,8 @@ func (c *Conn) effectsBefore(ctx context.Context, s *statement) sqldeps.Effects 
 // mayAsk reports whether a question of the connector would be outside of the program's transactions.
 func (c *Conn) mayAsk() bool { return c.state == sqldeps.Idle && !c.unwrapped }
 
-// beforeUse comes before a statement or a transaction of the program. No pool resets a connection that the program holds.
+// beforeUse prepares the connection for a statement or a transaction of the program, and identifies its server again if that is in
+// doubt. No pool resets a connection that the program holds.
 func (c *Conn) beforeUse(ctx context.Context) {
 	scope.Of(ctx).UncachePage() // no marker covers what the page now learns
 	if c.mayAsk() && c.server.doubts != c.connector.barriers.Misdirected() {
@@ -66,8 +67,8 @@ func (c *Conn) expectBarrier(ctx context.Context, s *statement) {
 	}
 }
 
-// ran follows each statement that has passed through, and returns the barrier for await, or nil. found says whether it had any rows. A failed
-// statement counts too:
+// ran records the effects of a statement that has passed through, and returns the barrier for await, or nil. found says whether it had
+// any rows. A failed statement counts too:
 //
 //	1: psql inserts a row. 2: A's SELECT hits "no rows". 3: A's INSERT meets the unique key. 4: A reads again, and must find the row.
 func (c *Conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier.Barrier) {
@@ -115,8 +116,8 @@ func (c *Conn) gotLock() {
 	b.Owe(b.Request(barrier.Scope{Server: c.server.name}))
 }
 
-// settle is called whenever the pending effects may have been committed, with the error of that step. It returns their
-// barrier, or nil.
+// settle applies the pending effects whenever they may have been committed. err is the error of that step. It returns their barrier,
+// or nil.
 func (c *Conn) settle(err error) (own *barrier.Barrier) {
 	if c.eventual && err != nil { // a deferred constraint has met a row that the cache may lack
 		c.pending |= sqldeps.WritesRows

@@ -29,13 +29,14 @@ type session struct {
 
 func (c *Conn) alterSession() { c.session, c.altered = session{wasAltered: true}, true }
 
-// ForgetSession follows a use of the connection that the connector has not seen.
+// ForgetSession drops what is known of the session's settings, after a use of the connection that the connector has not seen.
 func (c *Conn) ForgetSession() { c.session = session{wasAltered: c.session.wasAltered} }
 
 // sessionLife is for what changes without a statement that shows it, such as a reload of the server's configuration.
 const sessionLife = 10 * time.Second
 
-// sessionState is called only outside of transactions, because their end undoes SET LOCAL.
+// sessionState returns the settings of the session that decide a result, and reads them again if they are old. Call it only outside of
+// transactions, because their end undoes SET LOCAL.
 func (c *Conn) sessionState(ctx context.Context, payer *admission.Kind, key string) string {
 	settings := c.connector.tracked.Settings()
 	if c.isStandIn() || time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {

@@ -57,7 +57,8 @@ func (c *Conn) isStandIn() bool { return c.backend == nil }
 
 func (c *Conn) keyScope() keyScope { return keyScope{c.Name, c.session.state, c.session.settings} }
 
-// Return follows Finish if the connection stays in its pool. The channel is closed when the connection ends.
+// Return offers a connection that stays in its pool as a stand-in for hits. Call it after Finish. The channel is closed when the
+// connection ends.
 func (c *Conn) Return(closed <-chan struct{}) {
 	if c.Hooked || c.state != sqldeps.Idle {
 		return

@@ -104,7 +104,7 @@ func (r *watchedRows) Next(values []driver.Value) error {
 	return r.advanced(r.inner.Next(values))
 }
 
-// advanced follows the driver's step to a row, which the server may have locked just now.
+// advanced handles the driver's step to a row, which the server may have locked just now.
 func (r *watchedRows) advanced(err error) error {
 	if err == nil && r.effects&sqldeps.Locks != 0 {
 		r.conn.gotLock()
@@ -138,7 +138,7 @@ func (r *watchedRows) NextResultSet() error {
 	return err
 }
 
-// isFalse takes a Boolean column, which a driver may also pass on as the server's text or bytes.
+// isFalse reports whether a Boolean column is false. A driver may also pass it on as the server's text or bytes.
 func isFalse(v driver.Value) bool {
 	raw, _ := v.([]byte)
 	return v == false || string(raw) == "f" || string(raw) == "\x00"

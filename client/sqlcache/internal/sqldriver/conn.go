@@ -25,14 +25,15 @@ type conn struct {
 	idleness idleness
 }
 
-// IsValid is called when the program returns the connection to the pool. So sql.Conn.Close waits for what was written after Unwrap.
+// IsValid reports whether the pool may keep the connection. Package sql calls it when the program returns the connection. So
+// sql.Conn.Close waits for what was written after Unwrap.
 func (c *conn) IsValid() bool {
 	c.rules.Finish()
 	validator, ok := c.inner.(driver.Validator)
 	return !ok || validator.IsValid()
 }
 
-// Unwrap is for sqlcache.Unwrap.
+// Unwrap returns the driver's connection, for sqlcache.Unwrap.
 func (c *conn) Unwrap() driver.Conn {
 	c.rules.Unwrap()
 	return c.use()

@@ -100,7 +100,7 @@ func (p *pool) Connect(ctx context.Context) (driver.Conn, error) {
 	return c, nil
 }
 
-// Close is called by sql.DB.Close.
+// Close ends the connector and closes its own pools. sql.DB.Close calls it.
 func (p *pool) Close() error {
 	p.rules.Close()
 	err := errors.Join(p.derivations.Close(), p.barriers.Close())

@@ -24,7 +24,7 @@ type Driver struct {
 	byDSN map[string]driver.Connector // for Open
 }
 
-// NewDriver takes the name of pgx's or lib/pq's driver, or of a wrapper around one.
+// NewDriver returns a caching driver around the named one, which is pgx's or lib/pq's driver, or a wrapper of one.
 func NewDriver(c *client.Client, name string, o connector.Options) (*Driver, error) {
 	if err := o.Check(c); err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (d *Driver) Connector(dsn string) (_ driver.Connector, err error) {
 	return New(d.client, inner, d.options), nil
 }
 
-// Open is for callers that know no connectors. The connections of a DSN share one, which is never closed.
+// Open opens a connection, for callers that know no connectors. The connections of a DSN share one, which is never closed.
 func (d *Driver) Open(dsn string) (_ driver.Conn, err error) {
 	d.mu.Lock()
 	if d.byDSN[dsn] == nil {

@@ -15,7 +15,7 @@ type idleness struct {
 	silent bool // nothing was sent since
 }
 
-// use comes before anything is sent.
+// use returns the driver's connection, and records that it is in use. Call it before anything is sent.
 func (c *conn) use() driverConn {
 	c.idleness.silent = false
 	return c.inner

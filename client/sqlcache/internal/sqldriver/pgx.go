@@ -14,8 +14,8 @@ import (
 
 // pgx offers no way to ask for these things, and this package must not import it. If its private fields change, each answer errs on the safe side.
 
-// hasResetHook takes a stdlib.Conn. It reports whether pgx may give the connection to a function of the program before each use, which may set
-// a tenant's search path there.
+// hasResetHook reports whether pgx may give a stdlib.Conn to a function of the program before each use, which may set a tenant's
+// search path there.
 func hasResetHook(conn reflect.Value) bool {
 	if conn.Kind() != reflect.Struct || conn.FieldByName("resetSessionFunc").Kind() != reflect.Func {
 		return true
@@ -35,7 +35,7 @@ func hasResetHook(conn reflect.Value) bool {
 	return false
 }
 
-// hasPingHook takes a stdlib.Conn.
+// hasPingHook reports whether a stdlib.Conn has a function that decides when to ping.
 func hasPingHook(conn reflect.Value) bool {
 	if conn.Kind() != reflect.Struct {
 		return false
@@ -122,7 +122,7 @@ func (m *typeMap) zones() (text string) {
 	return text
 }
 
-// typeMapOf takes a stdlib.Conn, and returns nil if it has no such map.
+// typeMapOf returns the map of types of a stdlib.Conn, or nil if it has none.
 func typeMapOf(conn reflect.Value) *typeMap {
 	defer func() { _ = recover() }()                                    // of reflection, if pgx has other methods
 	exported := reflect.NewAt(conn.Type(), conn.Addr().UnsafePointer()) // a tracer may have it in a private field

@@ -33,7 +33,7 @@ func (c *conn) scanning(r connector.Rows) (driver.Rows, bool) {
 	return s, true
 }
 
-// oidOf takes the name that pgx gives a column's type, and returns 0 if it cannot find that type.
+// oidOf returns the OID for the name that pgx gives a column's type, or 0 if it cannot find that type.
 func (m *typeMap) oidOf(name string) uint32 {
 	if oid, known := m.OIDs[name]; known {
 		return oid

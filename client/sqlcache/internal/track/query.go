@@ -133,7 +133,7 @@ func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem 
 	return true
 }
 
-// All comes before Next. It returns the rows if they can be cached, and were all read ahead.
+// All returns the rows if they can be cached, and were all read ahead. Call it before Next.
 func (r *Rows[Row]) All() (all []Row, ok bool) {
 	if r.tx.Conn == nil || r.source != nil || r.err != nil {
 		return nil, false
@@ -144,7 +144,7 @@ func (r *Rows[Row]) All() (all []Row, ok bool) {
 	return all, true
 }
 
-// Err comes before Next. It returns the error of a statement that has failed while its rows were read ahead.
+// Err returns the error of a statement that has failed while its rows were read ahead. Call it before Next.
 func (r *Rows[Row]) Err() error { return r.err }
 
 // Next returns io.EOF after the last row.
@@ -206,7 +206,8 @@ func (r *Rows[Row]) keep(row Row, bytes int) {
 	}
 }
 
-// endStatement is called once, when the driver has closed its rows.
+// endStatement records the result and the time of the statement, and ends its transaction. Call it once, when the driver has closed
+// its rows.
 func (r *Rows[Row]) endStatement(err error) {
 	r.source, r.err = nil, err
 	if err == nil {

@@ -26,7 +26,8 @@ const (
 	overloadLasts = 2 * time.Second
 )
 
-// noteCancelled takes a load whose context has ended during its transaction, which costs a connection.
+// noteCancelled shortens the wait of later loads, because the context of one has ended during its transaction, which costs a
+// connection.
 func (g *Gate) noteCancelled(p *place, waited time.Duration) {
 	if !p.isOwn || waited < minHarmfulWait {
 		return
@@ -40,7 +41,7 @@ func (g *Gate) noteCancelled(p *place, waited time.Duration) {
 	o.until = now.Add(overloadLasts)
 }
 
-// prolong follows a waiter that has given up.
+// prolong extends a present overload, after a waiter has given up.
 func (o *overload) prolong() {
 	if now := time.Now(); now.Before(o.until) {
 		o.until = now.Add(overloadLasts)

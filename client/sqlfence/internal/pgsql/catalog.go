@@ -75,7 +75,7 @@ func (c *Catalog) Check(ctx context.Context, attempt rules.Attempt, result error
 	return result
 }
 
-// uncache is for a result that could not be checked, mostly because its session has ended.
+// uncache prevents the caching of a result that could not be checked, mostly because its session has ended.
 func (c *Catalog) uncache(ctx context.Context, cause error) {
 	around := scope.Of(ctx)
 	around.Uncache()

@@ -71,8 +71,8 @@ const (
 		FROM pg_class c WHERE c.oid = relation) IS NOT FALSE`
 )
 
-// definitionsOf is for the third question. It returns an expression that digests what decides which rows some relations show.
-// That leaves out rights, statistics, storage options, constraints and indexes.
+// definitionsOf returns an SQL expression for the third question. It digests what decides which rows some relations show. That leaves
+// out rights, statistics, storage options, constraints and indexes.
 func definitionsOf(ids string) string {
 	return `(SELECT encode(sha256(textsend(coalesce(string_agg(ROW(
 			c.oid, c.relname, c.relkind, c.relfilenode, c.relrowsecurity, c.relforcerowsecurity,

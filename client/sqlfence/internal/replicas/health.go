@@ -62,7 +62,7 @@ func (h *health) status(now time.Time) (_ scope.Place, probe bool) {
 	return h.cause, probe
 }
 
-// loaded takes the outcome of a load. Once loads avoid the replica, only a probe counts.
+// loaded records the outcome of a load on the replica. Once loads avoid the replica, only a probe counts.
 func (h *health) loaded(replicaErr error, now time.Time, log *slog.Logger) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -77,7 +77,7 @@ func (h *health) loaded(replicaErr error, now time.Time, log *slog.Logger) {
 	}
 }
 
-// probed takes the outcome of a probe. After a success, one more failure is enough.
+// probed records the outcome of a probe. After a success, one more failure is enough.
 func (h *health) probed(replicaErr error, now time.Time, log *slog.Logger) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

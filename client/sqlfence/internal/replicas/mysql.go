@@ -126,7 +126,7 @@ func (m MySQL) begin(ctx context.Context, c Conn, _ position, _, chain bool) (po
 	return m.replica(ctx, c)
 }
 
-// isOn takes a number or a word, depending on the version.
+// isOn reports whether a setting is on. Its value is a number or a word, depending on the version.
 func isOn(value string) bool {
 	return value != "0" && !strings.HasPrefix(strings.ToUpper(value), "OFF") && value != "ON_PERMISSIVE"
 }

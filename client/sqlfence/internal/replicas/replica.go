@@ -56,7 +56,7 @@ func (r *replica[C]) status(log *slog.Logger) scope.Place {
 	return place
 }
 
-// probe takes the steps of a load, without a loader.
+// probe tests the replica by the steps of a load, without a loader.
 func (r *replica[C]) probe() error {
 	ctx := context.Background()
 	wanted, err := awaitPosition(ctx, r.set.positions.next())
@@ -121,7 +121,7 @@ func (r *replica[C]) report(ctx context.Context, replicaErr error, log *slog.Log
 
 var errHurried = errors.New("the load cannot wait any longer")
 
-// probeForHang follows a load that has left early. Otherwise callers with short deadlines would never learn of a hang.
+// probeForHang pings the replica after a load has left early. Otherwise callers with short deadlines would never learn of a hang.
 func (r *replica[C]) probeForHang(log *slog.Logger) {
 	if _, err := r.pings.next().wait(context.Background()); err == errNoAnswer {
 		r.health.loaded(err, time.Now(), log)

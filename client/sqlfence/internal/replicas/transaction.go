@@ -34,7 +34,7 @@ type purpose struct {
 // maxLostConns is how many lost connections of a pool are discarded before a load gives up.
 const maxLostConns = 10
 
-// firstUse takes a connection and asks it for a position. After an error, the connection is closed.
+// firstUse gets a connection from the pool, and asks it for a position. After an error, the connection is closed.
 func firstUse[C Conn](ctx context.Context, pool Pool[C], ask func(context.Context, Conn) (position, error)) (C, position, error) {
 	for lost := 0; ; lost++ {
 		conn, err := pool.Connect(ctx)

@@ -112,7 +112,7 @@ func (c *Command) ParseFlags(args []string) error {
 	return nil
 }
 
-// Configure takes the place of ParseFlags for a caller that makes the settings itself.
+// Configure sets the settings directly, for a caller that does not use ParseFlags.
 func (c *Command) Configure(cfg config.Config) {
 	c.Config = cfg
 	c.openLog()

@@ -174,7 +174,7 @@ func (m *member) loadValues(host server.Host) error {
 	return nil
 }
 
-// loadDurableBefore takes the file of the cached values, which may be nil.
+// loadDurableBefore loads the durable values. The oldest stored format has them in the file of the cached values, which may be nil.
 func (m *member) loadDurableBefore(cached *savedFile) error {
 	if cached == nil || !cached.head.Durable || m.CheckMark(cached.head.Mark) != nil {
 		return m.loadDurableValues()

@@ -59,9 +59,8 @@ func readDSN(path string) (string, error) {
 	return dsn, nil
 }
 
-// UseEnvironment takes the DSN from the environment, unless a flag is given. An empty one counts too, because a script whose
-// variable is unset must not reach another database. The follower's systemd unit passes the flags of both servers, which chooses
-// neither.
+// UseEnvironment reads the DSN from the environment, unless a flag is given. An empty one counts too, because a script whose variable
+// is unset must not reach another database. The follower's systemd unit passes the flags of both servers, which chooses neither.
 func (f *DatabaseFlags) UseEnvironment() error {
 	has := func(name string) bool { return f.command != nil && f.command.Flags().Changed(name) }
 	if f.Given() > 0 || has("postgres") != has("mysql") || has("sqlite") {

@@ -70,7 +70,7 @@ func lacksPort(address string) bool {
 	return err != nil
 }
 
-// chooseServer takes the first address if no node replies, so that the command reports why.
+// chooseServer selects the first address whose node replies. If none does, the first one stays, so that the command reports why.
 func (o *Options) chooseServer(ctx context.Context) {
 	for _, server := range o.Servers {
 		node := o.Client

@@ -61,7 +61,7 @@ func (j judge) ack(id int, version int64) {
 	h.acked = max(h.acked, version)
 }
 
-// begin is called right before a read.
+// begin records which versions of a row were committed and acknowledged, right before a read.
 func (j judge) begin(id int) reading {
 	h := &j[id]
 	h.mu.Lock()

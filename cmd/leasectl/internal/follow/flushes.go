@@ -52,7 +52,7 @@ func (t *flushTally) add(commit Commit, cause, cure string, prefixes []string) {
 	c.perSecond[t.second]++
 }
 
-// tick is called each second. It returns the most frequent causes.
+// tick advances the tally by a second, and returns the most frequent causes.
 func (t *flushTally) tick() (often []api.RuleFlush) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -61,8 +61,8 @@ const (
 	maxBackoff = 2 * time.Second
 )
 
-// Run follows until ctx ends, and begins anew after each failure. It returns a Refusal only if it has never followed: later,
-// the cause may be a failover or a migration that is under way.
+// Run follows the database's log until ctx ends, and begins anew after each failure. It returns a Refusal only if it has never
+// followed: later, the cause may be a failover or a migration that is under way.
 func (f *Follower) Run(ctx context.Context) error {
 	f.name = rand.Text()[:7]
 	ctx, stop := context.WithCancel(ctx)

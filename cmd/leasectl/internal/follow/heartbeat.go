@@ -169,7 +169,7 @@ func (h *heart) reconnect(ctx context.Context) error {
 	return err
 }
 
-// beat takes stamps, then reads the catalog, and then commits the heartbeat.
+// beat gets stamps from the nodes, then reads the catalog, and then commits the heartbeat.
 //
 // Only a new connection shows which server is the primary. So the bound counts from the moment of connecting, which is repeated:
 //

@@ -68,8 +68,9 @@ func (h *heart) warn(message string, err error) {
 // does not wait, because the proof that the nodes have is its own.
 const otherFollowerWait = 2 * time.Second
 
-// planFirstFlush comes after AwaitOlder. The flush is needless if another follower proves a stamp that is taken
-// from now on, because that covers all commits from before the stream. Its heartbeat must be in this follower's stream:
+// planFirstFlush decides whether a starting follower must flush. Call it after AwaitOlder. The flush is needless if another follower
+// proves a stamp that is taken from now on, because that covers all commits from before the stream. Its heartbeat must be in this
+// follower's stream:
 //
 //	1 After a failover W commits on the new primary. 2 F2 starts there. 3 F1 still proves from the old one.
 //

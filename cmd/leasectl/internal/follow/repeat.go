@@ -25,7 +25,7 @@ func (r *recent) add(b *batch, all func() []string) {
 	}
 }
 
-// arrived takes the batch of the follower's own heartbeat.
+// arrived adds the recent invalidations to the batch of the follower's own heartbeat, if they are to be repeated.
 func (r *recent) arrived(to *batch) {
 	if r.repeats > 0 {
 		r.repeats--

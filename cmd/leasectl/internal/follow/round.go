@@ -35,7 +35,7 @@ func (s *session) beginRound(ctx context.Context, b batch, running *sync.WaitGro
 	return r
 }
 
-// confirm takes a round that has ended, after all earlier ones.
+// confirm acknowledges a round that has ended, after all earlier ones, and passes its waits on.
 func (s *session) confirm(ctx context.Context, r *round) error {
 	if r.err != nil {
 		return fmt.Errorf("the cache has not confirmed an invalidation: %w", r.err)

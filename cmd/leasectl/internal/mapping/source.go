@@ -167,7 +167,7 @@ func (r *Rule) newSource(namespace string, fields map[string]any) (*Source, erro
 	return s, nil
 }
 
-// appendNames takes one spelling of a row.
+// appendNames appends the keys or the tag for one spelling of a row.
 func (s Typed) appendNames(names []string, row [][]byte) []string {
 	if s.Tag != "" {
 		return s.appendTag(names, row)

@@ -59,7 +59,8 @@ func FormatUUID(id []byte) []byte {
 	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
-// spellUUID takes a text, a bytea of PostgreSQL, or 16 bytes. It returns nil if that is no uuid.
+// spellUUID returns the usual spellings of a UUID, which is given as a text, as a bytea of PostgreSQL, or as 16 bytes. It returns nil
+// if that is no uuid.
 func spellUUID(value []byte) [][]byte {
 	if len(value) == 16 { // MySQL's UUID_TO_BIN can swap the fields of the time, and the column does not say whether it has
 		return append(usualSpellings(value), usualSpellings(slices.Concat(value[4:8], value[2:4], value[:2], value[8:]))...)
@@ -89,7 +90,7 @@ func (s Typed) mayBeNullableUUID(column int) bool {
 	return s.kind != "" && s.NamesKeys() && column >= s.inTenant && (s.Columns[column].Type == "uuid" || s.Types[column] == "uuid")
 }
 
-// spellNullableUUID takes nil for NULL. It returns nil if the text is no uuid.
+// spellNullableUUID returns the spelling of a nullable UUID in a key. The text is nil for NULL. It returns nil if the text is no uuid.
 func spellNullableUUID(text []byte) [][]byte {
 	if text == nil {
 		return [][]byte{[]byte(nullUUID)}

@@ -14,7 +14,7 @@ type Table struct {
 	rows  [][]string
 }
 
-// NewTable takes the headings of the columns. The suffix "#" marks a column of numbers.
+// NewTable returns a table with these headings. The suffix "#" marks a column of numbers.
 func NewTable(heads ...string) *Table {
 	t := &Table{}
 	for _, h := range heads {

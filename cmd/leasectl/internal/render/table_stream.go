@@ -12,7 +12,7 @@ type StreamTable struct {
 	begun bool
 }
 
-// NewStreamTable takes the headings as NewTable does.
+// NewStreamTable returns a table whose headings have the form of those of NewTable.
 func NewStreamTable(heads ...string) *StreamTable { return &StreamTable{table: NewTable(heads...)} }
 
 // Add appends a row.

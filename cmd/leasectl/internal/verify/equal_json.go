@@ -89,8 +89,8 @@ func (k jsonKeys) equalJSON(cached, stored any) verdict {
 	return different
 }
 
-// equalObjects follows encoding/json: it matches the fields of a struct without regard to case, leaves a field without a key at its
-// zero value, and drops a key without a field.
+// equalObjects compares two objects by the rules of encoding/json: it matches the fields of a struct without regard to case, leaves a
+// field without a key at its zero value, and drops a key without a field.
 func (k jsonKeys) equalObjects(cached, stored map[string]any) verdict {
 	v := same
 	matched := make(map[string]bool)

@@ -51,7 +51,7 @@ func isGoTime(text string) bool {
 	return err == nil && t.Format(time.RFC3339Nano) == text
 }
 
-// parseTime takes a time without a zone as UTC, as the drivers do.
+// parseTime parses a time in any usual form. One without a zone is UTC, as for the drivers.
 func parseTime(text string) (time.Time, bool) {
 	if isZeroDate(text) {
 		return time.Time{}, true

@@ -7,7 +7,7 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// splitParts takes the list of its parts off a value that was made from other cached values.
+// splitParts removes the list of parts from a value that was made from other cached values.
 func (c *check) splitParts() (list []byte) {
 	if c.value != nil {
 		own := *c.value

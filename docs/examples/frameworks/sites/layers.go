@@ -14,8 +14,8 @@ import (
 	"github.com/leasecache/leasecache/client/pagecache"
 )
 
-// Scs is for a layout that reads the session. LoadAndSave goes inside, and not around the router as well, so that a guest's page
-// finds an empty session of its own. Only the cookie of a session makes a request personal.
+// Scs caches the pages of a site whose layout reads the session. LoadAndSave goes inside, and not around the router as well, so that a
+// guest's page finds an empty session of its own. Only the cookie of a session makes a request personal.
 func (s Site) Scs(sessions *scs.SessionManager) http.Handler {
 	page := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if user := sessions.GetString(r.Context(), "user"); user != "" {

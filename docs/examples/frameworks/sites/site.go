@@ -38,7 +38,7 @@ func statusOf(err error) int {
 	return http.StatusServiceUnavailable
 }
 
-// route is for the recipes that work with any router.
+// route serves the cached page on the standard router, for the recipes that work with any router.
 func (s Site) route(page http.HandlerFunc, o pagecache.Options) http.Handler {
 	router := http.NewServeMux()
 	router.Handle("GET /product/{id}", s.Cached("product-page", page, o))

@@ -51,7 +51,7 @@ type Scale struct {
 
 const mib = 1 << 20
 
-// Quick is for a look: some minutes.
+// Quick returns the scale of a trial run, which takes some minutes.
 func Quick() Scale {
 	return Scale{
 		Items: 200_000, ValueSize: 100, Shards: 1024, Rounds: 3, Warm: 100 * time.Millisecond, Measure: 250 * time.Millisecond,
@@ -71,7 +71,7 @@ func Quick() Scale {
 	}
 }
 
-// Full is for the page: some 45 minutes on two cores.
+// Full returns the scale of the published page, which takes some 45 minutes on two cores.
 func Full() Scale {
 	return Scale{
 		Items: 1_000_000, ValueSize: 100, Shards: 1024, Rounds: 5, Warm: 200 * time.Millisecond, Measure: time.Second,

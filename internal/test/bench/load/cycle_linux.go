@@ -61,7 +61,7 @@ func (g *Generator) appendStage(i int) {
 	c.stage = (c.stage + 1) % len(g.stages)
 }
 
-// chooseKeys takes different keys from a connection's own share, so that no cycle meets the lease of another one.
+// chooseKeys picks different keys from a connection's own share, so that no cycle meets the lease of another one.
 func (g *Generator) chooseKeys(i int) {
 	c := &g.conns[i]
 	share := g.w.Keys / uint32(g.w.Conns)

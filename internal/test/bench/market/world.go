@@ -64,7 +64,7 @@ func startWorld(s *scope, o options) *world {
 	return w
 }
 
-// adopt takes the results of a server's start.
+// adopt connects to a database server that has just started, and stops it with the scope.
 func adopt(s *scope, started *database.Server, err error) server {
 	s.must(err)
 	s.Cleanup(func() { _ = started.Stop() })

@@ -14,7 +14,7 @@ func (o origin) String() string {
 	return cmp.Or(number, "an unknown release") + " on " + cmp.Or(o.processor, "an unknown processor")
 }
 
-// caption follows a table.
+// caption returns the line below a table, which names its release and its machine.
 func (o origin) caption() string { return "*Leasecache " + o.String() + ".*\n\n" }
 
 func (r *Run) origin() origin {

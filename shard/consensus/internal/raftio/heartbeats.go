@@ -59,7 +59,7 @@ func (h *heartbeats) start(log commitSource) {
 	h.log = log
 }
 
-// committed is called when the commit index has grown.
+// committed sends the heartbeats at once, because the commit index has grown.
 func (h *heartbeats) committed() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

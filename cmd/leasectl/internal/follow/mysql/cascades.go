@@ -89,7 +89,7 @@ func (c *catalog) addCascades(ctx context.Context, r *schemaReader, followed tab
 	return search.addParents(ctx, followed, cascade{onDelete: true, everyWrite: true, source: s})
 }
 
-// addParents takes the changes of a table that matter, and adds the changes of its parents that can cause those.
+// addParents adds those changes of a table's parents that can cascade into the changes that matter.
 func (s cascadeSearch) addParents(ctx context.Context, child tableName, matters cascade) error {
 	definition := s.schema.definitions[child]
 	for _, key := range foreignKeys(child, definition) {

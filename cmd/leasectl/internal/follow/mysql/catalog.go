@@ -53,7 +53,7 @@ func unquote(name string) string {
 
 var qualifiedName = regexp.MustCompile("(?s)^(?:(" + quotedName + "|[^`.]*)\\.)?(.*)$")
 
-// parseName takes TABLE or DATABASE.TABLE, with or without backticks.
+// parseName parses TABLE or DATABASE.TABLE, with or without backticks.
 func parseName(text, schema string) tableName {
 	parts := qualifiedName.FindStringSubmatch(text)
 	return tableName{cmp.Or(unquote(parts[1]), schema), unquote(parts[2])}

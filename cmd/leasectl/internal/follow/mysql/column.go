@@ -20,7 +20,7 @@ type column struct {
 	length    int  // of a BINARY, whose zeros at the end the log leaves out
 }
 
-// columnOf takes a row of information_schema.columns.
+// columnOf describes a column from its row of information_schema.columns.
 func columnOf(row map[string]string, placeholder mapping.Column) (c column) {
 	kind, charset, collation := row["data_type"], row["character_set_name"], row["collation_name"]
 	size, _ := strconv.Atoi(row["character_maximum_length"]) // 0 for a type without one

@@ -105,7 +105,8 @@ func (d *decoder) decode(e *replication.BinlogEvent) error {
 	return nil
 }
 
-// distrustPosition is for the two events that MariaDB writes without waiting for the commits before them, and that move the position all the same:
+// distrustPosition repeats the recent invalidations after one of the two events that MariaDB writes without waiting for the commits
+// before them, and that move the position all the same:
 //
 //	1 A commit is logged. 2 The log gets a new file. 3 The position is behind the commit, so its key is invalidated. 4 R fills the old row.
 func (d *decoder) distrustPosition() {
@@ -168,7 +169,7 @@ func (d *decoder) concernedBy(r reach) bool {
 	return r.includes(tableName{d.Config.DBName, heartbeatTable}.key()) || slices.ContainsFunc(r.tables, func(n tableName) bool { return d.newViews[n.key()] })
 }
 
-// flushAll is for an event that may also have changed the catalog.
+// flushAll flushes all followed keys and forgets the known tables, after an event that may also have changed the catalog.
 func (d *decoder) flushAll(reason string) {
 	d.tables = nil
 	d.statements.Add(1)
@@ -210,7 +211,8 @@ func (d *decoder) isHeartbeat(name tableName) bool {
 	return name.key() == tableName{d.Config.DBName, heartbeatTable}.key()
 }
 
-// decodeRows is called before HandleEvent. It leaves out the rows of the other tables, and those that the library cannot read.
+// decodeRows decodes the rows of an event, before the library calls HandleEvent. It leaves out the rows of the other tables, and those
+// that the library cannot read.
 func (d *decoder) decodeRows(e *replication.RowsEvent, data []byte) error {
 	at, err := e.DecodeHeader(data)
 	if err != nil {

@@ -156,7 +156,7 @@ func (s *session) dialOnce(ctx context.Context, _, _ string) (net.Conn, error) {
 	return socket, err
 }
 
-// explain takes an error of the replication connection.
+// explain adds the likely cause to an error of the replication connection.
 func (s *session) explain(err error) error {
 	if e, ok := errors.AsType[*gomysql.MyError](err); ok && (e.Code == codeNoRight || e.Code == codeLogin) { // the login itself has worked before
 		return s.conn.needsGrant(err)

@@ -179,7 +179,7 @@ func readRelations(ctx context.Context, conn *pgx.Conn, tables []*table, known m
 
 var qualifiedName = regexp.MustCompile(`(?s)^(?:("(?:[^"]|"")*"|[^".]*)\.)?(.*)$`)
 
-// splitName takes TABLE or SCHEMA.TABLE, with or without the quotes of SQL.
+// splitName parses TABLE or SCHEMA.TABLE, with or without the quotes of SQL.
 func splitName(text string) (schema, name string) {
 	parts := qualifiedName.FindStringSubmatch(text)
 	for i, part := range parts {

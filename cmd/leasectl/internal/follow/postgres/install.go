@@ -229,13 +229,13 @@ func (in *installation) chooseIdentity(t *layout, columns []string) (identity, e
 	return id, nil
 }
 
-// unpublish takes this publication out of a layout, and reports whether others are left.
+// unpublish removes this publication from a layout, and reports whether others are left.
 func (in *installation) unpublish(t *layout) (others bool) {
 	t.Publishers = slices.DeleteFunc(t.Publishers, func(p publisher) bool { return p.Name == in.name })
 	return len(t.Publishers) > 0
 }
 
-// restoreOthers takes back the FULL of the tables that are no longer in the mapping.
+// restoreOthers restores the former replica identity of the tables that are no longer in the mapping.
 func (in *installation) restoreOthers() {
 	for _, oid := range slices.Sorted(maps.Keys(in.layouts)) {
 		t := in.layouts[oid]

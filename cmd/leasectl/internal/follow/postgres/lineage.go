@@ -38,7 +38,7 @@ var versionQuery = "SELECT " + strings.Join([]string{
 	memberships,
 }, ", ")
 
-// readVersion takes the catalog before, or nil.
+// readVersion reads the present version of the catalog. old is the catalog that was read before, or nil.
 func (s *session) readVersion(ctx context.Context, conn *pgx.Conn, old *catalog) (v catalogVersion, err error) {
 	members := []uint32{}
 	if old != nil {

@@ -9,8 +9,8 @@ import (
 
 var errPooler = refuse("--postgres leads to a pooler such as PgBouncer: give the address of the primary itself")
 
-// refusePooler is for an address that announces other process ids than the server's, as poolers and some proxies do. A pooler would pass the
-// follower's settings on to other programs.
+// refusePooler returns an error if the address leads to a pooler. It runs if the address announces other process ids than the
+// server's, as poolers and some proxies do. A pooler would pass the follower's settings on to other programs.
 //
 // Only a session that was started for one client has that client's name as its default. A pooler sets the name later, if at all.
 func (d *Database) refusePooler(ctx context.Context) error {

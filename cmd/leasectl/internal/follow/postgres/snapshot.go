@@ -18,7 +18,7 @@ type snapshot struct {
 	running    []int64
 }
 
-// showsAll takes ids as the log has them, without their upper half.
+// showsAll reports whether all commits are visible in the snapshot. Their ids lack the upper half, as in the log.
 func (s *snapshot) showsAll(commits []follow.Commit) bool {
 	return !slices.ContainsFunc(commits, func(c follow.Commit) bool {
 		xid := s.xmax + int64(int32(uint32(c.Number)-uint32(s.xmax)))

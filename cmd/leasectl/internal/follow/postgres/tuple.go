@@ -22,7 +22,7 @@ type value struct {
 
 var errMalformed = errors.New("the server has sent a malformed change")
 
-// parseChange takes an INSERT, UPDATE or DELETE without its first byte. The tuples refer to data.
+// parseChange parses an INSERT, UPDATE or DELETE without its first byte. The tuples refer to data.
 func parseChange(data []byte, old, new *tuple) (oid uint32, err error) {
 	*old, *new = (*old)[:0], (*new)[:0]
 	if len(data) < 4 {

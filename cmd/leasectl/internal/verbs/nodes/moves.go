@@ -39,7 +39,8 @@ The shard does not stay there forever: the cluster may move it again to balance 
 	}
 }
 
-// move takes the result from the node's reply, not from the progress: balancing may move the shard back between two readings.
+// move moves a shard, and shows the progress. The result comes from the node's reply, because balancing may move the shard back
+// between two readings.
 func move(c *cobra.Command, o *cli.Options, req api.MoveRequest) error {
 	if err := o.CheckAlive(c.Context()); err != nil {
 		return err
