@@ -1,7 +1,7 @@
 // Package client is the Go library of Leasecache: a cache in front of a database, in which a slow reader cannot bring
 // back a value that a writer has invalidated.
 //
-// The README has a table of [which way to take]. The simplest is a typed cache from
+// The manual helps with [choosing an approach]. The simplest is a typed cache from
 // [github.com/leasecache/leasecache/client/cache], which reads under a lease:
 //
 //	c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})
@@ -54,15 +54,8 @@
 // The client calls a [Loader] after the server has replied, never before. The result may serve all calls for the key
 // that began before the loader did, also in other programs, so it must depend on the key alone. A call that begins
 // later, perhaps after an invalidation, gets that result only if the cache has accepted it. The loader
-//
-//   - reads the primary, or a replica by way of sqlfence.Fence.UseReplicas;
-//   - reads in a snapshot that it opens itself, never in a transaction that was
-//     open before the loader was called;
-//   - reads all rows of a value in one snapshot;
-//   - returns [ErrNotFound] if the database has no such value, and any other error
-//     for everything else. Only ErrNotFound is ever cached, as a negative entry.
-//
-// sqlfence.Load gives the loader such a transaction.
+// must read the primary, in one snapshot that it opens itself, and return [ErrNotFound] if the database has no such value.
+// sqlfence.Load gives it such a transaction. The manual has the complete [rules for a loader].
 //
 // # What a writer must do
 //
@@ -84,7 +77,7 @@
 //
 // # Times
 //
-// Durations are rounded to what the wire format carries: milliseconds for leases, intents and waits. A time to live is
+// Durations are rounded to what the wire format carries: milliseconds for leases, intents and waits. A TTL is
 // rounded up to whole seconds, or to milliseconds if it is below a second. All deadlines count from a time before the
 // request was sent.
 //
@@ -107,7 +100,11 @@
 // first connection, one that refreshes the shard map. [Client.Close] waits for all of them. It does not wait for the
 // goroutines in which loaders run, nor for a name lookup.
 //
+// A client with a Fencer also checks its database once a second, until a minute after its last read. These checks get the values
+// of the last reader's context, because a hook of the pool may need them.
+//
 // To read the source, begin with the overview in client.go, then read get.go and update.go.
 //
-// [which way to take]: https://github.com/leasecache/leasecache#which-way-to-take
+// [rules for a loader]: https://github.com/leasecache/leasecache/blob/main/docs/client/README.md#rules-for-a-loader
+// [choosing an approach]: https://github.com/leasecache/leasecache/blob/main/docs/choosing.md
 package client

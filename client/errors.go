@@ -236,7 +236,7 @@ func (e *FencedError) Is(target error) bool { return target == ErrFenced }
 // will: COMMIT was not sent, or the database replied that it rolled back. If a write
 // function returns it, its intents are aborted, which drops the values and opens the
 // keys. Do not mark an error when in doubt: an intent that stays open costs a reader one
-// fence, but an intent that ends too early can make the cache serve an old value.
+// fence, but an intent that ends too early can make the cache serve a stale value.
 //
 // RolledBack(nil) is nil.
 //

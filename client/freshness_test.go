@@ -64,7 +64,7 @@ func (s *comparisons) get(t *testing.T, key string, load client.Loader, done fun
 }
 
 // TestFreshnessOfConcurrentChanges has the schedules in the comment of freshness: each change happens between the two
-// reads of the cache. Only the write that bypasses the cache leaves an old value there.
+// reads of the cache. Only the write that bypasses the cache leaves a stale value there.
 func TestFreshnessOfConcurrentChanges(t *testing.T) {
 	for name, change := range map[string]func(ctx context.Context, c *client.Client, r *row) error{
 		"a write that bypasses the cache": func(ctx context.Context, _ *client.Client, r *row) error {
@@ -145,7 +145,7 @@ func TestFreshnessWithManyUpdates(t *testing.T) {
 	}
 }
 
-// TestFreshnessGrace: a writer without an intent has some time for its invalidation. The age of an old value counts from
+// TestFreshnessGrace: a writer without an intent has some time for its invalidation. The age of a stale value counts from
 // the first comparison.
 func TestFreshnessGrace(t *testing.T) {
 	const grace = 100 * time.Millisecond
@@ -168,7 +168,7 @@ func TestFreshnessGrace(t *testing.T) {
 	require.Zero(t, ages[len(ages)-1])
 }
 
-// TestFreshnessOfValues: some differences are old values, and some say nothing.
+// TestFreshnessOfValues: some differences are stale values, and some say nothing.
 func TestFreshnessOfValues(t *testing.T) {
 	value := func(data string, flags uint32) client.Loader {
 		return func(context.Context, string) (client.Value, error) {

@@ -76,7 +76,7 @@ type Options struct {
 	// returns a Conflict [3].
 	Attempts int
 
-	// TTL is the time to live of values whose loader or FillOptions set none [10 min]. It limits how long readers get an old value
+	// TTL is the TTL of values whose loader or FillOptions set none [10 min]. It limits how long readers get a stale value
 	// after a write that bypasses the cache. More than 30 days counts as 30 days.
 	// A cache from cache.New ignores it, and has the option cache.TTL.
 	TTL time.Duration

@@ -35,9 +35,9 @@ type FreshnessOptions struct {
 	Equal func(cached, loaded Value) bool
 }
 
-// CheckFreshness begins to compare hits of Get and of sqlcache.Connector with the database, to measure whether the cache returns old values. It
+// CheckFreshness begins to compare hits of Get and of sqlcache.Connector with the database, to measure whether the cache returns stale values. It
 // finds writes that bypass the cache, and would find a fault of the cache. Observer.Freshness gets the results, and the
-// log has the keys of old values, at most one a minute.
+// log has the keys of stale values, at most one a minute.
 //
 // A comparison runs in the background, one at a time, and delays no caller. It calls the loader that was given to Get,
 // with the values of its context, and perhaps after Get has returned. So that context must not be one that a

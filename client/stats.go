@@ -47,7 +47,7 @@ type Stats struct {
 	// shared round trip. The pool's own statistics do not show the fence's queue. A wait counts when it has ended.
 	FenceWait time.Duration
 	// Warnings counts by cause how often a value was changed or not cached, such as "too large" or "no fence". The log has
-	// the cure.
+	// the fix.
 	// The cause "failover" counts how often the database of the Fencer may have lost commits, and "refused sign" the reads that
 	// have bypassed a shard because it serves another history of that database.
 	Warnings map[string]uint64

@@ -20,7 +20,7 @@ import (
 // What is lost: a key that is written without an intent has, for that write, only the
 // guarantee of Invalidate. Readers that do reach the cache may get the old value from the
 // COMMIT until the cache has acknowledged the key's invalidation, which the client repeats
-// until then. If the process ends first, they may get the old value until its time to live
+// until then. If the process ends first, they may get the old value until its TTL
 // ends. This happens if only this client was cut off from the cache, and also if the cache itself
 // was down: after a clean stop it loads the values of typed caches, and serves the old one until the
 // invalidation reaches it.
@@ -139,7 +139,7 @@ func (w *writePath) beginOrSkip(ctx, caller context.Context, all []pendingIntent
 // rejected intent is not enough:
 //
 //	1: the server's disk is full, so it cannot record intents. 2: its readers still hit
-//	v1. 3: if every write were allowed now, all readers would get old values.
+//	v1. 3: if every write were allowed now, all readers would get stale values.
 //
 // So it also reads the keys, and not behind the intents, which may be waiting for near copies.
 func (w *writePath) unreachable(ctx context.Context, all []pendingIntent, limit time.Duration) bool {

@@ -137,7 +137,7 @@ func TestStubIsALease(t *testing.T) {
 	require.Equal(t, "v", string(waiting.last.Item.Value))
 }
 
-// When the lease expires, another client can win the stub, whatever the stub's time to live is.
+// When the lease expires, another client can win the stub, whatever the stub's TTL is.
 func TestStubOfADeadWinner(t *testing.T) {
 	table, _ := newEdited()
 	v := &views{}

@@ -2,7 +2,7 @@ package lease
 
 import "testing"
 
-// Interleavings that leave an old value in a cache in front of a database.
+// Interleavings that leave a stale value in a cache in front of a database.
 
 func TestHole_A10_ParkedBeforeAndAfterTheVoid(t *testing.T) { script(t) }
 func TestHole_A12_TagsAreKnownOnlyAtTheFill(t *testing.T)   { script(t) }

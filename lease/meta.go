@@ -11,7 +11,7 @@ package lease
 type stub struct {
 	token Token  // of that lease
 	shown uint64 // its version to clients
-	until int64  // its time to live; 0 is for ever
+	until int64  // its TTL; 0 is for ever
 	read  bool   // by meta commands that leave a mark
 }
 
@@ -20,9 +20,9 @@ type Meta struct {
 	Vivify       bool   // N: grant the lease if there is no value
 	VivifyUntil  int64  // when the stub expires; 0 is never
 	VivifyAs     uint64 // the version shown of the stub; 0 is the lease's token
-	RefreshBelow int64  // R: refresh if less time to live is left; 0 is never
+	RefreshBelow int64  // R: refresh if less TTL is left; 0 is never
 	TouchFirst   bool   // T comes before R
-	Touch        bool   // T: a new time to live
+	Touch        bool   // T: a new TTL
 	Slides       bool   // T comes with v
 	Expires      int64
 	Unmarked     bool   // u: the read leaves no trace

@@ -56,7 +56,7 @@ type Reader interface {
 type Read struct {
 	LeaseFor     int64  // requested length of a lease; 0 is the default
 	Wait         int64  // how long to wait for another reader's fill; 0 is not at all
-	RefreshBelow int64  // refresh early when less time to live is left; 0 is never
+	RefreshBelow int64  // refresh early when less TTL is left; 0 is never
 	Unusable     uint64 // the checksum.Of of a value that is dropped first; 0 is none
 	Sign         uint64 // of the history of the reader's database; 0 is none
 	MayChange    bool   // the reader may change the history of the shard

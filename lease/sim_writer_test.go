@@ -292,7 +292,7 @@ func (k *simKey) stale(s *sim, now, keep int64) int64 {
 }
 
 // plain writes and stores the row in one step, so that no other plain store comes between, and
-// only a lease could leave an old value.
+// only a lease could leave a stale value.
 func (s *sim) plain(k *simKey) {
 	k.version++
 	mode := Mode(s.rng.IntN(3))

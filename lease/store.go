@@ -5,7 +5,7 @@ package lease
 type Item struct {
 	Version    Token  // token of the lease that filled it, or a fresh one for a plain store: what every rule compares
 	CAS        uint64 // a version chosen by a client, shown instead of Version; 0 is none
-	Expires    int64  // when the value's time to live ends; 0 is never
+	Expires    int64  // when the value's TTL ends; 0 is never
 	StaleUntil int64  // not 0: a stale copy, kept until then for readers that accept it
 	Stored     int64  // when it was stored
 	Accessed   int64  // when it was last read, or stored

@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkForwarded is a get of 100 bytes, sent to the owner and to another node. The
-// processor time is that of both nodes, without the clients.
+// CPU time is that of both nodes, without the clients.
 func BenchmarkForwarded(b *testing.B) {
 	nodes := startNodes(b, 2, 1, nil)
 	key := keysOf("k", 1, 2, 1)[0]
@@ -43,7 +43,7 @@ func BenchmarkForwarded(b *testing.B) {
 	}
 }
 
-// clientGroup has clients on one thread, so that their processor time is known.
+// clientGroup has clients on one thread, so that their CPU time is known.
 type clientGroup []int
 
 func newClientGroup(b *testing.B, s *Server, conns int) (c clientGroup) {
@@ -79,7 +79,7 @@ func (c clientGroup) round(b *testing.B, ask, in []byte) {
 	}
 }
 
-// nodesTime returns the processor time without this thread.
+// nodesTime returns the CPU time without this thread.
 func (c clientGroup) nodesTime(b *testing.B) time.Duration {
 	return processorTime(b, unix.RUSAGE_SELF) - processorTime(b, unix.RUSAGE_THREAD)
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuTimes returns the processor time of the process.
+// cpuTimes returns the CPU time of the process.
 func cpuTimes() (user, system time.Duration, ok bool) {
 	var usage unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &usage) != nil {

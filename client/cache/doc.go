@@ -13,8 +13,8 @@
 //
 // # Loaders
 //
-// The rules of [client.Loader] apply: a loader reads current rows, in a snapshot of its own, and returns the same value
-// for all callers. sqlfence.Query and Load provide that snapshot. sql.ErrNoRows and [ErrNotFound] mean that there is no such
+// A loader must follow the rules to which the documentation of package [client] refers. sqlfence.Query and Load
+// take care of the snapshot. sql.ErrNoRows and [ErrNotFound] mean that there is no such
 // row. The cache remembers that too, so an INSERT also needs an Update. Any other error is returned, and nothing is
 // cached.
 //
@@ -49,8 +49,8 @@
 // A value expires after ten minutes (see [TTL]), and the entry for a missing row after ten seconds (see [MissingTTL]).
 // The cache shortens each time by up to a tenth, at random, so that values that were stored together do not expire
 // together. Times of a second or more count in whole seconds. Shortly before a value expires, one caller of Get loads
-// it again, while the others get the cached value, which is still correct. The time to live limits how long readers get
-// an old value after a write that neither Update nor `leasectl follow` covers.
+// it again, while the others get the cached value, which is still correct. The TTL limits how long readers get
+// a stale value after a write that neither Update nor `leasectl follow` covers.
 //
 // # Names
 //

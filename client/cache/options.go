@@ -43,8 +43,8 @@ func defaults() settings {
 	return s
 }
 
-// TTL sets the time to live of a value [10 min]. It counts in whole seconds, or in milliseconds below one second. It
-// also limits how long readers get an old value after a write that bypasses the cache.
+// TTL sets the TTL of a value [10 min]. It counts in whole seconds, or in milliseconds below one second. It
+// also limits how long readers get a stale value after a write that bypasses the cache.
 func TTL(d time.Duration) Option { return func(s *settings) { s.ttl = d } }
 
 // MissingTTL sets how long the cache remembers that a row is missing [10 s; 0: not at all].
@@ -107,7 +107,7 @@ func (s *settings) check() error {
 	return s.format().Check()
 }
 
-// refresh returns how long before its end one reader loads a value again. It must be less than the time to live of a missing
+// refresh returns how long before its end one reader loads a value again. It must be less than the TTL of a missing
 // row, or each read of that would load it.
 func (s *settings) refresh() time.Duration {
 	before := s.ttl / 10
@@ -117,10 +117,10 @@ func (s *settings) refresh() time.Duration {
 	return before.Truncate(time.Second)
 }
 
-// notCached is a time to live; see client.Value.
+// notCached is a TTL; see client.Value.
 const notCached = -1
 
-// lifetime returns a time to live for one value: up to a tenth shorter than d, and at least a second if d is. For 0 it is
+// lifetime returns a TTL for one value: up to a tenth shorter than d, and at least a second if d is. For 0 it is
 // notCached.
 func lifetime(d time.Duration) time.Duration {
 	switch {

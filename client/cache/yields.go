@@ -7,7 +7,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/recent"
 )
 
-// maxYield is how long a reader leaves a key to a release that may be gone. It matters for a time to live above the default.
+// maxYield is how long a reader leaves a key to a release that may be gone. It matters for a TTL above the default.
 const maxYield = 10 * time.Minute
 
 // yields has the keys of a kind that a client leaves to another release. Whatever it forgets costs only time.

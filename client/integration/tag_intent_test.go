@@ -156,7 +156,7 @@ func writeByTag(t *testing.T, s *shop) {
 	require.Zero(t, c.older.Load())
 }
 
-// The same run finds old values if the tag is only invalidated after the COMMIT.
+// The same run finds stale values if the tag is only invalidated after the COMMIT.
 func TestInvalidateTagIsTheLeaseLevel(t *testing.T) {
 	t.Parallel()
 	c := newCatalogue(t, newShop(t, 0))

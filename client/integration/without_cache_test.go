@@ -101,7 +101,7 @@ func TestSchedule_H16_WithoutCache_OtherReadersAreStale(t *testing.T) {
 }
 
 // TestSchedule_H16_WithoutCache_RestartedServerIsEmpty: if the server itself was down and makes no warm
-// restart, it has no old values when it comes back.
+// restart, it has no stale values when it comes back.
 func TestSchedule_H16_WithoutCache_RestartedServerIsEmpty(t *testing.T) {
 	t.Parallel()
 	n, s, reader := newSoldShop(t)

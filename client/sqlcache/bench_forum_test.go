@@ -93,7 +93,7 @@ func page(writeEvery int) forumRequest {
 }
 
 // BenchmarkForum runs the bare driver and the connector in turns; each iteration is a round of both. `make netbench` runs it, and
-// docs/reference/benchmarks.md describes the traffic. Each side has its own PostgreSQL, which commits to a disk. Processor times
+// docs/reference/benchmarks.md describes the traffic. Each side has its own PostgreSQL, which commits to a disk. CPU times
 // include idle work and the other writer, which is a large part at these few hundred requests a second.
 func BenchmarkForum(b *testing.B) {
 	sites := []*site{newSite(b), newSite(b).withCache()}

@@ -79,7 +79,7 @@ func (s *site) newForum(b *testing.B, driver string) *forum {
 	return &forum{db: db}
 }
 
-// otherTicks is the processor time of the program and the nodes.
+// otherTicks is the CPU time of the program and the nodes.
 func (s *site) otherTicks(b *testing.B) int {
 	n := ownTicks(b, os.Getpid())
 	for _, node := range s.nodes {

@@ -58,7 +58,7 @@ func benchmarkWait(b *testing.B, w *followed.World, p *program) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkManyTables measures Wait, and the processor time of an idle follower and its database, with 300 tables of ten columns. It needs Linux.
+// BenchmarkManyTables measures Wait, and the CPU time of an idle follower and its database, with 300 tables of ten columns. It needs Linux.
 func BenchmarkManyTables(b *testing.B) {
 	w := followed.New(b, database.Postgres, smallSchema)
 	for i := range 298 {
@@ -78,7 +78,7 @@ func BenchmarkManyTables(b *testing.B) {
 	b.Run("wait", func(b *testing.B) { benchmarkWait(b, w, newProgram(b, w, w.Admin, client.Options{})) })
 }
 
-// ticksOf returns the clock for the processor time of the database and the follower.
+// ticksOf returns the clock for the CPU time of the database and the follower.
 func ticksOf(b *testing.B, w *followed.World) func() int {
 	var dir string
 	require.NoError(b, w.Admin.QueryRow("SHOW data_directory").Scan(&dir))

@@ -14,7 +14,7 @@
 // within milliseconds of the COMMIT, and within the follower's bound even if that is dead. [DB.Wait] lets a writer read its own commit.
 //
 // What it does not understand is never cached, such as the clock or the program's own functions. The statement still runs, and the client's
-// log has one warning with the reason and the cure.
+// log has one warning with the reason and the fix.
 //
 // Package pgxcache does both for pgx's own pool. docs/client/connector.md is the manual.
 package sqlcache

@@ -20,7 +20,7 @@ import (
 // fn runs again if a migration has changed a table meanwhile. On PostgreSQL it also runs once more if it has ignored a failed
 // statement, or if its session has ended before it returns. If the session ends again, the result is returned and not cached.
 //
-// The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
+// The cache gives the values a TTL, because the fence cannot notice a write that bypasses the client.
 //
 // # Migrations
 //

@@ -45,7 +45,7 @@ func (l *Lock[K]) MayLose() *Lock[K] {
 // begins with other tokens, which may be lower, and so does each start of a node with --ephemeral. A lock is not reentrant. Its
 // waiters get it in no particular order, but an instance that keeps taking it lets the others in.
 //
-// If a request fails or its caller gives up, the client frees the lock in the background. The lock stays taken for its time to live
+// If a request fails or its caller gives up, the client frees the lock in the background. The lock stays taken for its TTL
 // only if the client ends, or cannot reach the node. A release that fails is no error.
 func (l *Lock[K]) Do(ctx context.Context, id K, fn func(ctx context.Context, token uint64) error) error {
 	return l.do(ctx, id, (*holder).await, fn)

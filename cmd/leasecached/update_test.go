@@ -114,7 +114,7 @@ func TestUpdateLetsNoReaderSeeAnOldValue(t *testing.T) {
 	require.Zero(t, seen.oldReads, "%+v", seen)
 }
 
-// The same race finds old values without Update, between the commit and the invalidation.
+// The same race finds stale values without Update, between the commit and the invalidation.
 func TestInvalidateLeavesOldValuesForAMoment(t *testing.T) {
 	invalidate := func(c *client.Client, db *source) error {
 		assert.NoError(t, db.commit(t.Context(), client.Intents{}))

@@ -140,7 +140,7 @@ func inAnyOrder(from string) string {
 	return regexp.QuoteMeta(from) + "|" + regexp.QuoteMeta(second+", "+first+"}")
 }
 
-// An entry that is not exact leaves no old value, also with a follower that was started before the installation.
+// An entry that is not exact leaves no stale value, also with a follower that was started before the installation.
 func TestFollowFlushesForAnInexactEntry(t *testing.T) {
 	w := newFollowedWorld(t)
 	w.exec(rulesSchema)

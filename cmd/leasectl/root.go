@@ -37,12 +37,14 @@ Most other commands connect to the node given by --server.`,
 		}
 		root.AddCommand(commands...)
 	}
-	group("Find what is wrong:", diagnose.Doctor(o), diagnose.Top(o), diagnose.Status(o), diagnose.HotKeys(o), diagnose.Leases(o), diagnose.Intents(o), diagnose.Doubts(o), diagnose.Verify(o))
-	group("Keys:", keys.Keys(o), keys.Get(o), keys.Inspect(o), keys.Trace(o), keys.Watch(o), keys.Invalidate(o), keys.Flush(o), db.Fence(o), db.Follow(o))
+	group("Try it:", tryout.Demo(o), tryout.Cluster(), tryout.Bench(o))
+	group("Set up the database:", db.Fence(o), db.Follow(o))
+	group("Find what is wrong:", diagnose.Doctor(o), diagnose.Top(o), diagnose.Status(o), diagnose.HotKeys(o),
+		diagnose.Leases(o), diagnose.Intents(o), diagnose.Doubts(o), diagnose.Verify(o))
+	group("Keys:", keys.Keys(o), keys.Get(o), keys.Inspect(o), keys.Trace(o), keys.Watch(o), keys.Invalidate(o), keys.Flush(o))
 	group("Nodes and shards:", nodes.Nodes(o), nodes.Shards(o), nodes.Disk(o), nodes.Move(o), nodes.Moves(o),
 		nodes.Durable(o), nodes.Drain(o), nodes.Set(o), nodes.Forget(o), nodes.Recover(o))
 	group("Access:", security.CA(o), security.User(o))
-	group("Try it:", tryout.Demo(o), tryout.Cluster(), tryout.Bench(o))
 	root.AddCommand(newVersion(o))
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return fmt.Errorf("%w (%s --help lists the flags)", err, c.CommandPath())

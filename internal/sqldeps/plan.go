@@ -34,7 +34,7 @@ type scan struct {
 	index        index        // the zero value if it uses none
 	merged       bool         // its rows are merged with others, which then go by its name
 	ignoresCase  bool         // it compares a column of text, and changes the case of one side
-	renamed      string       // why the plan may print its columns under other names, and the cure; empty if it does not
+	renamed      string       // why the plan may print its columns under other names, and the fix; empty if it does not
 }
 
 // index is the one that a scan uses.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasecache/leasecache/server/proof"
 )
 
-// unfollowedWindow is the usual time to live. A value that stays old causes no further event until it expires.
+// unfollowedWindow is the usual TTL. A value that stays old causes no further event until it expires.
 const unfollowedWindow = 10 * time.Minute
 
 // unfollowedTally counts, in bounded memory, the values that a follower cannot keep up to date.

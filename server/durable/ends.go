@@ -10,10 +10,10 @@ import (
 )
 
 // A row of the journal has a value together with its end, so each extension of a life would write the whole value again. Instead,
-// the end of a large value may lag there by less than a tenth of its time to live. Memory and the backup have the exact end, and
+// the end of a large value may lag there by less than a tenth of its TTL. Memory and the backup have the exact end, and
 // a clean stop saves it. Small values, such as locks and counters, never lag.
 
-// lagDivisor divides a time to live, and gives the most by which its end may lag.
+// lagDivisor divides a TTL, and gives the most by which its end may lag.
 const lagDivisor = 10
 
 // changeHead gives a record a new head. It keeps bitLogged if the journal may do without that change.

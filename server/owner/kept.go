@@ -106,7 +106,7 @@ var (
 )
 
 // Expect prepares for the values of a shard that its owner serves in the given epoch. Call it before that owner
-// learns that this node is ready. Without it, the times to live in the first batch count from the start of the clock.
+// learns that this node is ready. Without it, the TTLs in the first batch count from the start of the clock.
 func (w *Owner) Expect(id shard.ID, at shard.Epoch) {
 	now := w.clock()
 	s := &w.shards[id]

@@ -73,7 +73,7 @@ func TestSchedule_R15_IntentsMoveWithTheirShard(t *testing.T) {
 	_, err = from.caller().End(realTime(), hash, key, token)
 	require.ErrorIs(t, err, ErrNotOwner)
 
-	// Move the shard back: this owner's old values must not reappear.
+	// Move the shard back: this owner's stale values must not reappear.
 	h, ok = to.Leave(0, 6)
 	require.True(t, ok)
 	require.NoError(t, from.Open(0, Start{Epoch: 7, Moved: &h}))

@@ -111,7 +111,7 @@ func (w *world) invalidateEverywhere() {
 	})
 }
 
-// dump walks over the values of a node after an invalidation. It must show no old value, no key twice, and every key of a
+// dump walks over the values of a node after an invalidation. It must show no stale value, no key twice, and every key of a
 // shard that the node served all the while.
 func dump(w *world, on nodeName) {
 	w.invalidateEverywhere()

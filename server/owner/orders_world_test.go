@@ -449,6 +449,6 @@ func (w *world) judge() (kept bool) {
 		w.require(granted && w.fill(l), "shard %d accepts no fill", id)
 		kept = w.get(n, otherKey(id)) && kept
 	}
-	w.judgeValues() // a fence must not uncover an old value
+	w.judgeValues() // a fence must not uncover a stale value
 	return kept
 }

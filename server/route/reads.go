@@ -64,7 +64,7 @@ func AppendLoud(dst, request []byte) []byte {
 }
 
 // MereRead reports whether a request can be left out without keeping any value for longer. Many clients
-// ignore the errors of other commands, and a read that sets a time to live may be meant to end a value.
+// ignore the errors of other commands, and a read that sets a TTL may be meant to end a value.
 func MereRead(req *protocol.Request) bool {
 	switch req.Verb {
 	case protocol.VerbGet, protocol.VerbGets, protocol.VerbLeaseGet, protocol.VerbLL, protocol.VerbLG:

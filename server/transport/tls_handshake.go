@@ -17,7 +17,7 @@ import (
 // handshake is a new connection of a port with TLS. It has a goroutine and no handler. After the TLS
 // handshake, or the first bytes of a client without TLS, a connection of either transport replaces it.
 //
-// A handshake costs as much processor time as thousands of requests, so only a few compute at a time.
+// A handshake costs as much CPU time as thousands of requests, so only a few compute at a time.
 // They do not hold their turn while they wait for the client, or slow clients could take all turns.
 type handshake struct {
 	connState

@@ -60,8 +60,8 @@ func (c *Claim) recalled() bool {
 // AwaitLeases waits for the leases that some claims lack at a time. It gives up if a node is late by limit, and at once if
 // no lease can make all claims hold. A delay of this process does not count:
 //
-//	1 The process lacks processor time, and reads a renewal late. 2 Its readers give up, and ask the nodes. 3 That takes ten
-//	times the processor time of a copy, so the next renewal is later still.
+//	1 The process lacks CPU time, and reads a renewal late. 2 Its readers give up, and ask the nodes. 3 That takes ten
+//	times the CPU time of a copy, so the next renewal is later still.
 func AwaitLeases(ctx context.Context, all []Claim, now Instant, limit time.Duration) {
 	if slices.ContainsFunc(all, func(c Claim) bool { return c.Lost(now) }) {
 		return

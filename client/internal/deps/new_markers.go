@@ -12,7 +12,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// markerSeconds is the longest time to live.
+// markerSeconds is the longest TTL.
 const markerSeconds = 30 * 24 * 3600
 
 // newMarkers are absent markers whose leases a read has got.

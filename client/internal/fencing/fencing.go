@@ -49,7 +49,7 @@ type Config struct {
 	KeepsCopies func() bool
 	// IsWriting reports whether a write function of the client has called.
 	IsWriting func(context.Context) bool
-	// Fill stores a value with the client's time to live.
+	// Fill stores a value with the client's TTL.
 	Fill func(ctx context.Context, lease Lease, value string, fenced bool) error
 	// Tokens returns for each key a token that is above those of all intents in its shard so far, and the id of their cluster.
 	Tokens func(ctx context.Context, keys []string) (tokens []uint64, cluster string, _ error)

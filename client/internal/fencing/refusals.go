@@ -30,7 +30,7 @@ type refusals struct {
 	since time.Time // its first refusal
 }
 
-// SignRefused counts a read whose sign a node has not taken, and logs the cure once a minute.
+// SignRefused counts a read whose sign a node has not taken, and logs the fix once a minute.
 func (f *Fences) SignRefused(reason byte) {
 	cause, now := warning.RefusedSign, time.Now()
 	_ = f.config.Warnings.Count(cause, "", nil) // each failover causes some, so even a strict client goes on

@@ -14,7 +14,7 @@ import (
 var (
 	Requests = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .1, .5, 1, 5} // to a node nearby, and its failures
 	Work     = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}    // of the database
-	Age      = []float64{.1, 1, 5, 15, 60, 300, 1800, 3600, 6 * 3600, 24 * 3600}           // of old values
+	Age      = []float64{.1, 1, 5, 15, 60, 300, 1800, 3600, 6 * 3600, 24 * 3600}           // of stale values
 )
 
 // Wait is the command of a request that waits for the load of another client. Its duration says nothing about the node.

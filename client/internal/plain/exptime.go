@@ -8,7 +8,7 @@ import (
 // Seconds rounds up a duration that is not negative.
 func Seconds(d time.Duration) int64 { return int64(d/time.Second + min(d%time.Second, 1)) }
 
-// Exptime returns a time to live as the protocol has it, which reads more than 30 days as a date.
+// Exptime returns a TTL as the protocol has it, which reads more than 30 days as a date.
 func Exptime(seconds int64) int64 {
 	const longestRelative = 30 * 24 * 60 * 60
 	if seconds > longestRelative {

@@ -59,7 +59,7 @@ type Transport struct {
 // Sender sends the requests of one store.
 type Sender struct {
 	*Transport
-	End     time.Time // unless it is zero, it replaces the time to live of each attempt
+	End     time.Time // unless it is zero, it replaces the TTL of each attempt
 	MayLose bool      // writes need no durable name
 	counts  *counters
 }

@@ -13,7 +13,7 @@ import (
 //
 // A busy node is not mute, because any reply counts. Nor is a node whose client is busy, or the database would get a rush on top:
 //
-//	1: the client lacks processor time. 2: it blames the node, and loads rows. 3: that takes even more time.
+//	1: the client lacks CPU time. 2: it blames the node, and loads rows. 3: that takes even more time.
 
 var errMute = errors.New("the node is not replying; reads skip it until it does")
 

@@ -1,4 +1,4 @@
-// Package throttle keeps a program that lacks processor time from beginning more reads than it can finish:
+// Package throttle keeps a program that lacks CPU time from beginning more reads than it can finish:
 //
 //	1: the cache is flushed. 2: thousands of reads take a lease. 3: each step of each read queues behind all the others.
 //	4: the reads time out before their fills, so the cache stays cold.

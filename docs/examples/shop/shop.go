@@ -28,7 +28,7 @@ type Shop struct {
 //
 // Each kind of value has a cache. After a miss, sqlfence.Query runs its statement
 // with a new snapshot, on a replica if the fence has one that is current.
-// Values expire after ten minutes, which limits how long the shop shows an old value
+// Values expire after ten minutes, which limits how long the shop shows a stale value
 // after a write that bypasses it, such as an UPDATE in psql.
 func New(fence *sqlfence.Fence, c *client.Client) *Shop {
 	return &Shop{

@@ -4,7 +4,7 @@
 // A stream is generated from a seed: random and malicious lines about a few keys, so that commands meet.
 // It is sent step by step. A barrier follows each step, and both replies are read up to its reply. Three
 // things are compared by their meaning: versions (a version of one server stands for one version of the
-// other), times to live and ages (with a tolerance of a second, as memcached's clock ticks once a second; of three
+// other), TTLs and ages (with a tolerance of a second, as memcached's clock ticks once a second; of three
 // until a fixed date).
 //
 // The table Deliberate lists the intended differences, each with its reason. The table Versions lists those

@@ -19,7 +19,7 @@ func Generate(seed uint64, round int) []Step {
 	return out
 }
 
-// shortTTL is the time to live, in seconds, that ends during a timed round's sleep. A clock that ticks in seconds can end it a second early or
+// shortTTL is the TTL, in seconds, that ends during a timed round's sleep. A clock that ticks in seconds can end it a second early or
 // late. So with 1, a value could expire on one server at any step.
 const shortTTL = 3
 

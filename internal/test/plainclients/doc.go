@@ -1,5 +1,5 @@
 // Package plainclients checks promise P11 on three real nodes: the value of a plain client neither vanishes nor comes
-// back. The torture looks only for old values, so a cache that removed every value would pass it.
+// back. The torture looks only for stale values, so a cache that removed every value would pass it.
 //
 // Clients send set, add, cas, incr and delete to all nodes, also in pipelines. The nodes have ample memory, and the
 // faults lose none of it: stalls that are shorter than a session, a cut between two nodes, drains and clean restarts.

@@ -64,7 +64,7 @@ func (in *incident) leasectl(node int, args ...string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// await is Cluster.Await for a condition that takes processor time, or needs traffic between two looks.
+// await is Cluster.Await for a condition that takes CPU time, or needs traffic between two looks.
 func (in *incident) await(what string, done func() error) {
 	in.t.Helper()
 	pace := time.Tick(250 * time.Millisecond)

@@ -37,7 +37,7 @@ func (r *run) startStandby() {
 	s.db, err = sql.Open("pgx", server.DSNThrough(s.proxy, "postgres"))
 	r.must(err)
 	r.Cleanup(func() { _ = s.db.Close() }) // the server is killed next
-	// With some lag, a load that waits for too early a position gets an old row.
+	// With some lag, a load that waits for too early a position gets a stale row.
 	for _, statement := range []string{"ALTER SYSTEM SET recovery_min_apply_delay = '5ms'", "SELECT pg_reload_conf()"} {
 		_, err = s.db.ExecContext(r.ctx, statement)
 		r.must(err)

@@ -33,7 +33,7 @@ func tagStorm(r *run, rng *rand.Rand) func() {
 			for _, c := range conns[node] {
 				c.Close() // the node may have restarted
 			}
-			return // a wave would only take processor time from the recovery
+			return // a wave would only take CPU time from the recovery
 		}
 		written, err := increment(r.ctx, r.db, idsOf(used))
 		if err != nil {

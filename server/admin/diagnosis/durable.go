@@ -23,7 +23,7 @@ func durableRoom(o *api.Overview, m *api.Member) findings {
 	f := api.Finding{
 		Problem: fmt.Sprintf("%s uses %s of its room for durable values", m.ID, percent(now)),
 		Detail:  "When that is full, new sessions, carts and locks are refused.",
-		Cure:    fmt.Sprintf("Raise the --memory of %s, of which the room is a third, add a node, or shorten the times to live.", m.ID),
+		Cure:    fmt.Sprintf("Raise the --memory of %s, of which the room is a third, add a node, or shorten the TTLs.", m.ID),
 		Command: "leasectl durable",
 	}
 	switch {

@@ -130,7 +130,7 @@ func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 	explained := found(o, "evictions", "uncached", "flushed-rule", "follower") || len(lostValues(o, time.Minute)) > 0
 	switch cause, source := MainCause(k); {
 	case k.Statement != "" && source != "":
-		if strings.Contains(k.Advice, source+" to by_index") { // otherwise it runs directly, and needs no cure
+		if strings.Contains(k.Advice, source+" to by_index") { // otherwise it runs directly, and needs no fix
 			return api.Finding{Problem: source + " changes too often", Cure: sentence(k.Advice)}
 		}
 	case source != "":
@@ -169,7 +169,7 @@ func whyAbsent(o *api.Overview, k *api.Kind) api.Finding {
 	case sum.Filled > half:
 		return api.Finding{
 			Problem: "its keys are not read again before they change or expire",
-			Cure:    "Check that its ids repeat, and that its time to live is long enough. Otherwise do not cache it.",
+			Cure:    "Check that its ids repeat, and that its TTL is long enough. Otherwise do not cache it.",
 		}
 	case sum.TooLarge > half:
 		return api.Finding{Problem: "its values are too large", Cure: smallerValues}
@@ -178,6 +178,6 @@ func whyAbsent(o *api.Overview, k *api.Kind) api.Finding {
 	}
 	return api.Finding{
 		Problem: "its keys have no value when they are read",
-		Cure:    "Watch whether its ids repeat, whether its loads fill, and with which time to live.",
+		Cure:    "Watch whether its ids repeat, whether its loads fill, and with which TTL.",
 	}
 }

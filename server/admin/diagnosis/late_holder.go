@@ -24,7 +24,7 @@ func lateHolders(o *api.Overview) findings {
 		Problem: fmt.Sprintf("The client %s delays writers", worst),
 		Detail: "It often drops its copy of a changed key more than 10 ms late, and writers wait for up to 70 ms. " +
 			"The nodes limit that to about 1 % of the time by shorter leases, which slow its own reads.",
-		Cure: "Check that process for a lack of processor time, for pauses, and for a slow network. " +
+		Cure: "Check that process for a lack of CPU time, for pauses, and for a slow network. " +
 			"With a negative NearBytes in its options, it keeps no copies of values.",
 		Command: "leasectl inspect KEY",
 	}

@@ -90,7 +90,7 @@ func unmapped(o *api.Overview) (all findings) {
 		all = append(all, api.Finding{
 			Severity: api.Critical,
 			Problem:  fmt.Sprintf("The cluster refuses the proofs of a follower, because it has no mapping for the namespace %q", namespace),
-			Detail:   "The mapping was never installed here, or was lost with the data directories. No bound holds: whenever the follower is down or behind, old values are served.",
+			Detail:   "The mapping was never installed here, or was lost with the data directories. No bound holds: whenever the follower is down or behind, stale values are served.",
 			Cure:     "Install the mapping, which also flushes its keys. If it was uninstalled on purpose, stop the follower.",
 			Command:  installMapping,
 		})

@@ -87,7 +87,7 @@ func (r Reading) Expiry(exptime int64) int64 {
 	return r.Now + min(exptime, longest)*Second
 }
 
-// TTL returns the time to live that clients see: seconds, rounded up, and -1 for never.
+// TTL returns the TTL that clients see: seconds, rounded up, and -1 for never.
 func (r Reading) TTL(expires int64) int64 {
 	if expires == 0 {
 		return -1

@@ -18,7 +18,7 @@
 // # Lending
 //
 // A program that nests nothing should have its whole pool. So if a root has waited for a second and nothing is nested, the spare
-// connection is lent to roots for ten seconds. A transaction that still gets no connection fails with [ErrExhausted], which names the cure.
+// connection is lent to roots for ten seconds. A transaction that still gets no connection fails with [ErrExhausted], which names the fix.
 package gate
 
 import (

@@ -33,7 +33,7 @@ func State(err error) string {
 	return ""
 }
 
-// explain adds the cure to the error of one of the fence's statements.
+// explain adds the fix to the error of one of the fence's statements.
 func explain(err error) error {
 	switch State(err) {
 	case "42P01":

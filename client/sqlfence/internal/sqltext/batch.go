@@ -39,7 +39,7 @@ func Refusal(reason, cure string) error {
 	return fmt.Errorf("%w: QueryBatch cannot serve this statement, because %s; %s", client.ErrInvalid, reason, cure)
 }
 
-// ArrayCure is the cure for a statement that gets an array, and uses it as one value.
+// ArrayCure is the fix for a statement that gets an array, and uses it as one value.
 const ArrayCure = "write id = ANY($1)"
 
 // Batch returns an error if the statement cannot take the ids.

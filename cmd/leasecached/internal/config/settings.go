@@ -231,10 +231,11 @@ var groups = []group{
 			"part of --memory for the disk tier, at least 4MiB; the tier needs 25 to 35 bytes for each value on disk; 0 means a quarter of --memory",
 			bytesOrZero(func(c *Config) *int64 { return &c.DiskMemory }, minDiskMemory, maxMemory)},
 		{"warm-restart", "DURATION", "auto", quoted,
-			"how long all values that a clean stop has saved stay usable for the next start, also those whose delete has failed meanwhile; " +
-				"auto means 15m, and only followed keys and cached queries, from memory; " +
-				"0 disables saving and loading, which does not concern durable values; " +
-				"also how long a node that cannot renew its session keeps its values",
+			"after a clean stop, keep all saved values if the node starts again within this time, " +
+				"even those whose delete has failed meanwhile; " +
+				"auto keeps only the followed keys and cached queries that were in memory, for 15m; " +
+				"0 saves and loads nothing; durable values are always kept; " +
+				"a node that cannot renew its session also keeps its values for this long",
 			setWarmRestart},
 		{"copied-durable-values", "ACTION", "auto", quoted,
 			"what a start does if the durable values on the disk are a copy: load them, after a move of --data-dir, or drop them; " +

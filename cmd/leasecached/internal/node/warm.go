@@ -20,7 +20,7 @@ import (
 // warmHead is the first frame of the saved values.
 type warmHead struct {
 	Mark consensus.Mark
-	At   time.Time // when the saving began; times to live count from here
+	At   time.Time // when the saving began; TTLs count from here
 
 	// ServedUntil is when the node stopped accepting invalidations. The files of the first
 	// releases do not have it; At, which is usually milliseconds later, takes its place.

@@ -14,7 +14,7 @@ type Delays struct {
 	Pause       Delay // replaces Fill or Gap in one of PauseOneIn cases
 	Think       Delay // between two reads
 	WriterThink Delay // between two writes
-	// Again is when a writer changes the same product once more, in one of AgainOneIn cases. A plain cache keeps old values of rows that
+	// Again is when a writer changes the same product once more, in one of AgainOneIn cases. A plain cache keeps stale values of rows that
 	// are written twice in a row and then not for a while.
 	Again                  Delay
 	PauseOneIn, AgainOneIn int

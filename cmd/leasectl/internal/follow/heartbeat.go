@@ -118,7 +118,7 @@ func (h *heart) run(ctx context.Context) error {
 	if err := h.reconnect(ctx); err != nil {
 		return err
 	}
-	// The stream may miss the commits of older transactions, so flushing before they end would let a reader cache an old row:
+	// The stream may miss the commits of older transactions, so flushing before they end would let a reader cache a stale row:
 	//
 	//	1 W's commit precedes the stream, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
 	if err := h.stream.AwaitOlder(ctx); err != nil {

@@ -37,7 +37,7 @@ func (h *heart) prove(ctx context.Context) (api.Proofs, error) {
 	case nodes.Unmapped:
 		h.refusals, h.unmapped = 0, true
 		if omitted, ok := h.warnedUnmapped.Allow(time.Now()); ok {
-			h.Log.Error("the cluster has no mapping, so it enforces no bound; the follower invalidates, but old values are served whenever it is down or behind: "+
+			h.Log.Error("the cluster has no mapping, so it enforces no bound; the follower invalidates, but stale values are served whenever it is down or behind: "+
 				"run `leasectl follow install`", "namespace", h.Namespace, omitted)
 		}
 		return nodes, nil

@@ -147,7 +147,7 @@ func TestUpdateBetweenCacheAndDatabase(t *testing.T) {
 }
 
 // 1 the job reads 100 in the cache. 2 An update to 200. 3 The job reads 200. 4 An update back to 100, and a fill. All of it repeats:
-// the job always sees 100 in the cache and 200 in the database, and yet no reader gets an old value.
+// the job always sees 100 in the cache and 200 in the database, and yet no reader gets a stale value.
 func TestRowChangesAndChangesBack(t *testing.T) {
 	inWorld(t, 1, func(_ *testing.T, w *world) {
 		away := func() { clear(w.values); w.commit(0, 200) }

@@ -94,7 +94,7 @@ func run(ctx context.Context, out io.Writer, o options) error {
 	return nil
 }
 
-// cells returns our processor time in a crowd, and the ratios of wall time and processor time. A caller who pauses has no crowd.
+// cells returns our CPU time in a crowd, and the ratios of wall time and CPU time. A caller who pauses has no crowd.
 func (t *trial) cells(ctx context.Context, o options) (string, error) {
 	_, alone, err := t.compare(ctx, 1, o)
 	if err != nil || t.pause > 0 {

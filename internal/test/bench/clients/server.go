@@ -44,7 +44,7 @@ func startServer(ctx context.Context, running *sync.WaitGroup, program string, a
 	return "", 0, fmt.Errorf("%s accepts no connections", program)
 }
 
-// serverTime is the processor time that the threads of a process have used. Only Linux tells it; elsewhere it is 0.
+// serverTime is the CPU time that the threads of a process have used. Only Linux tells it; elsewhere it is 0.
 func serverTime(pid int) (sum time.Duration) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
 	for _, file := range files {

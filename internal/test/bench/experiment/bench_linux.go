@@ -170,7 +170,7 @@ func fill(s *target.Server, w load.Workload) load.Result {
 	return must(g.RunKeys(int(w.Keys)))
 }
 
-// usage is the processor time that was used up to a moment.
+// usage is the CPU time that was used up to a moment.
 type usage struct {
 	at                   time.Time
 	server, load         time.Duration // by the measured server, and by this process and those beside it
@@ -210,7 +210,7 @@ type entry struct {
 	crowd crowd
 }
 
-// cpu is the processor time that the server and its peers have used.
+// cpu is the CPU time that the server and its peers have used.
 func (e entry) cpu() time.Duration {
 	used := must(e.s.CPU())
 	for _, s := range e.peers {

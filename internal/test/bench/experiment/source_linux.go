@@ -57,7 +57,7 @@ func (b *Bench) source(ctx context.Context) *source {
 	}
 	s := &source{b: b, dsn: b.postgres.DSN("postgres")}
 	s.db = must(sql.Open("pgx", s.dsn))
-	s.db.SetMaxIdleConns(100) // the processor time of a closed connection would not count
+	s.db.SetMaxIdleConns(100) // the CPU time of a closed connection would not count
 	s.fence = sqlfence.Postgres(s.db, sqlfence.Options{})
 	s.cache = b.start(ctx, b.Kinds[0], target.Options{Memory: 256 * mib, Core: b.Cores.Load, Notes: true})
 	s.client = must(client.New(client.Options{Addr: s.cache.Addr, Fencer: s.fence}))

@@ -144,7 +144,7 @@ func latency(ctx context.Context, b *Bench) {
 	}
 }
 
-// quiet measures the processor time at the usual loads of a cache, which are far below its capacity.
+// quiet measures the CPU time at the usual loads of a cache, which are far below its capacity.
 func quiet(ctx context.Context, b *Bench) {
 	entries := b.on(b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize), load.Workload{Conns: 12})
 	for _, rate := range []float64{200, 3000, 10_000} {

@@ -27,7 +27,7 @@ func newAsideShop(config *setup, primary, source *pgxpool.Pool) (shop, error) {
 		InitAddress:       config.Addrs,
 		PipelineMultiplex: -1, // one connection to each primary, so that the copies of a key are in one place
 		CacheSizeEachConn: config.Scale.CopyBytes / config.Stack.Nodes,
-		MaxFlushDelay:     20 * time.Microsecond, // its manual's advice to save processor time
+		MaxFlushDelay:     20 * time.Microsecond, // its manual's advice to save CPU time
 		DisableRetry:      true,
 		Dialer:            net.Dialer{Timeout: 100 * time.Millisecond},
 	}}

@@ -24,7 +24,7 @@ func (r results) panels() []panel {
 	return []panel{
 		{"Timely replies a second, at capacity", r.steady, "capacity", timelyRate, both, false},
 		{"Cache servers' CPU per request, at capacity", r.steady, "capacity", cacheTime, both, false},
-		{"Old values served, in bursts, deploys and faults", r.market, "", oldReads, three, true},
+		{"Stale values served, in bursts, deploys and faults", r.market, "", oldReads, three, true},
 		{"Failed requests after a flush", r.market, "a flush", failures, three, false},
 	}
 }

@@ -42,7 +42,7 @@ func ratio(a *Point, measure string, b *Point, by string) spread {
 	return spreadOf(rounds)
 }
 
-// timeRatio divides the mean processor times of two points, so it agrees with the times beside it. The range is over the rounds.
+// timeRatio divides the mean CPU times of two points, so it agrees with the times beside it. The range is over the rounds.
 func timeRatio(a, b *Point) spread {
 	s := ratio(a, CPU, b, CPU)
 	s.middle = a.mean(CPU) / b.mean(CPU)

@@ -26,7 +26,7 @@ func forumSection(forum goBenchmark) string {
 	}
 	var w writer
 	w.WriteString(forumMethod)
-	w.table([]string{"one round", "bare mean", "ratio of the mean", "of the p99", "of all processor time", "of the database's"}, rows)
+	w.table([]string{"one round", "bare mean", "ratio of the mean", "of the p99", "of all CPU time", "of the database's"}, rows)
 	w.WriteString(forum.origin.caption())
 	return w.String()
 }

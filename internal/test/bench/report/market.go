@@ -107,7 +107,7 @@ var coreColumns = []measure{
 	inCores("shop", shopTime), inCores("cache servers", cacheTime), inCores("databases", databaseTime), inCores("in all", wholeTime),
 }
 
-// inCores shows the processor time of a request as the cores for 100,000 requests a second.
+// inCores shows the CPU time of a request as the cores for 100,000 requests a second.
 func inCores(title string, m measure) measure {
 	const coresPerMicrosecond = 100_000 / 1e6
 	m.title = title

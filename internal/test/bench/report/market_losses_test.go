@@ -16,7 +16,7 @@ var claims = []struct {
 	words string
 	cells []string
 }{
-	{"At a steady load, its servers need less processor time, against one node as against three.", cells(cacheTime, everyPair("steady")...)},
+	{"At a steady load, its servers need less CPU time, against one node as against three.", cells(cacheTime, everyPair("steady")...)},
 	{"Its databases, which check no fence, work less in a burst,", cells(databaseTime, everyPair("a burst")...)},
 	{"a flash sale", cells(databaseTime, everyPair("a flash sale")...)},
 	{"or a deploy.", cells(databaseTime, everyPair("a deploy")...)},

@@ -15,7 +15,7 @@ const nearMethod = "## Copies in the client\n\n" +
 const nearCosts = "Our writes wait until every copy is gone, and our server renews a lease for each client.\n\n"
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
-	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
+	{"stale values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
 	{"a write", "after a write/%s", "ms/write", "%.1f ms"},
 	{"a write, if 200 clients hold copies", "200 clients/%s", "ms/write", "%.1f ms"},
 	{"the server's share of a core, while 200 clients read every 20 ms", "200 clients/%s", "%core", "%.1f %%"},

@@ -51,7 +51,7 @@ Every byte of every reply is checked, except for the flags in the replies of lea
 Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
-In the tables of processor time and of pauses, a comparison without a [winner](../benchmarks.md) is marked "no clear difference".
+In the tables of CPU time and of pauses, a comparison without a [winner](../benchmarks.md) is marked "no clear difference".
 The latencies, the crowds and TLS have as few as three rounds, and so name no winner.
 
 Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
@@ -59,8 +59,8 @@ Each experiment has a name, such as ` + "`headline`" + `, with which you can [re
 
 const footer = `## The servers
 
-[The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
-One node needs less processor time to get and set small values. **The rivals win** the sets of 1 MB. memcached also wins
+[The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: CPU time, latency, memory, TLS and takeovers.
+One node needs less CPU time to get and set small values. **The rivals win** the sets of 1 MB. memcached also wins
 those of 100 kB, and its cycle of invalidating and filling a key costs less than ours with an intent.
 Both mostly need less than three nodes that forward a plain client's requests,
 which the Go client avoids because it knows the owners.

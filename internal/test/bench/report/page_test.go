@@ -122,7 +122,7 @@ func TestFiguresOnThePage(t *testing.T) {
 		"| get, 50 connections | **1.50** (1.50–1.50) | **1.05** (1.05–1.05), no clear difference |",
 		"| load | leasecached | memcached 1.6.45 | redis 7.0.15 |",
 		"| 200 | 2.0 | 4.0, **2.00** (2.00–2.00) | ",
-		"**1.03** (1.03–1.03) times the processor time",
+		"**1.03** (1.03–1.03) times the CPU time",
 		"| get, 16 pipelined | **1.60** (1.60–1.60) |\n",
 		"memcached 1.6.45 is -400.0 percentage points",
 		"| any row | 1, 8 | 8, 8 | 0.75, 0.75 | 0.50, 0.50 |",

@@ -11,7 +11,7 @@ const (
 // sections are in the order of the page. What a method says about amounts is what package experiment does. No method
 // states a result: those are written from the run.
 var sections = []section{
-	{Headline, "Processor time for each key", `Each server holds one million keys of 16 bytes with values of 100 bytes, all equally popular. There are 50 connections,
+	{Headline, "CPU time for each key", `Each server holds one million keys of 16 bytes with values of 100 bytes, all equally popular. There are 50 connections,
 unless the row says otherwise. With *three nodes*, all requests go to one node of a cluster, which forwards two thirds of the keys.
 The three share the server core, and their times are added. Here and in the next table, a time is the mean of many short rounds, and
 a ratio is that time divided by the time of leasecached alone.
@@ -19,7 +19,7 @@ a ratio is that time divided by the time of leasecached alone.
 A *leased hit* is ` + "`lg`" + ` as the Go client sends it. A *cycle* invalidates a key, gets its lease and fills it;
 with an *intent*, the writer opens and commits one in place of the invalidation.
 memcached gets its nearest meta commands: ` + "`mg` with `N`, `md`, and `ms` with `C`" + `. They also reject a late fill.
-But memcached has no intent, so its two cycles are the same: it serves the old value between a commit and the delete,
+But memcached has no intent, so its two cycles are the same: it serves a stale value between a commit and the delete,
 and until it expires if the writer dies there. Its readers also cannot wait for a fill.`, headline},
 	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
 evicts. Large values cost Leasecache more, because it copies each one between the connection's buffer and the store, and looks for
@@ -28,10 +28,10 @@ With less of that search, live values were evicted while expired ones stayed.`, 
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
 request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
 † means that the generator itself was late by over a quarter of the p99.`, latency},
-	{Quiet, underLoad, `12 connections send gets at random times, far below the capacity. Cells show the server's processor time for a request in µs,
+	{Quiet, underLoad, `12 connections send gets at random times, far below the capacity. Cells show the server's CPU time for a request in µs,
 and its ratio to that of leasecached. Most of that time is the kernel's, which wakes the server and sends the reply.`, quiet},
 	{Crowds, underLoad, `The share of their throughput that 50 connections keep beside misbehaving ones.`, crowds},
-	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
+	{TLS, "What TLS costs", `CPU time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
 	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../../operate/cluster.md#overload).
 *Goodput* is the rate of values that arrive within 250 ms, as a share of the capacity, after two seconds of overload.`, overload},
 	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory, without the
@@ -61,5 +61,5 @@ leasecached. The columns of the [levels](../../guarantees.md#the-levels) show th
 	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.
 Popularity follows Zipf's law with exponent 1.1.`, storm},
 	{Deaths, "After a writer dies", `A writer's connections close in the middle of its transaction. Reads go to the database until its
-[intent](../../guarantees.md#glossary) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
+[intent](../../glossary.md) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
 }

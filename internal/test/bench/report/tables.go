@@ -39,12 +39,12 @@ func withClusters(r *Run) *Run {
 	return &wide
 }
 
-// cost is the processor time of a server in a case, divided by that of this tree's leasecached.
+// cost is the CPU time of a server in a case, divided by that of this tree's leasecached.
 func cost(r *Run, c, server string) string {
 	return judgedRatio(r.find(c, 0, server), r.find(c, 0, r.Servers[0].Name))
 }
 
-// judgedRatio returns the ratio of two processor times, with a remark unless one of them wins.
+// judgedRatio returns the ratio of two CPU times, with a remark unless one of them wins.
 func judgedRatio(other, own *Point) string {
 	s := timeRatio(other, own)
 	if !s.there() {

@@ -11,7 +11,7 @@ func (w *writer) byPoint(r *Run, header []string, row func(*Point) []string) {
 
 func tierOn(w *writer, r *Run) {
 	slower := func(c string) spread { return ratio(r.find(c, 0, WithTier), CPU, r.find(c, 0, NoTier), CPU) }
-	w.printf("With the disk, a hit in memory takes %s times the processor time, and %s times if pipelined.\n", slower(Get50), slower(Pipelined))
+	w.printf("With the disk, a hit in memory takes %s times the CPU time, and %s times if pipelined.\n", slower(Get50), slower(Pipelined))
 }
 
 func diskHits(w *writer, r *Run) {

@@ -97,7 +97,7 @@ func Busy(core int) (time.Duration, error) {
 	return time.Duration((c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal) * float64(time.Second)), nil
 }
 
-// CPU is the processor time that a process has used. Unlike /proc/PID/stat, its clock is exact and
+// CPU is the CPU time that a process has used. Unlike /proc/PID/stat, its clock is exact and
 // includes threads that have ended.
 func CPU(pid int) (time.Duration, error) {
 	const scheduled = 2 // the kind of clock: time on a processor

@@ -164,7 +164,7 @@ func (s *Server) Stop() error {
 // Signal sends a signal to the server.
 func (s *Server) Signal(by os.Signal) error { return s.cmd.Process.Signal(by) }
 
-// CPU is the processor time that the server has used.
+// CPU is the CPU time that the server has used.
 func (s *Server) CPU() (time.Duration, error) { return CPU(s.cmd.Process.Pid) }
 
 // RSS is the resident memory of the server in bytes.

@@ -221,7 +221,7 @@ func (c *conn) checkSettings(is map[string]string) error {
 	return nil
 }
 
-// explainRights adds the cure to the error of a user who may not ask about replication, or read the log.
+// explainRights adds the fix to the error of a user who may not ask about replication, or read the log.
 func (c *conn) explainRights(err error) error {
 	if !lacksRight(err) {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// planIndexes notes the columns whose old values by_index asks for, and names the other tables that would gain from it.
+// planIndexes notes the columns whose stale values by_index asks for, and names the other tables that would gain from it.
 func (in *installation) planIndexes(ctx context.Context, tables []*listed, c *catalog) error {
 	columns, err := sqldeps.ReadColumns(ctx, sqlSession{in.conn}, slices.Collect(maps.Keys(in.layouts)))
 	if err != nil {

@@ -45,7 +45,7 @@ func explainFromTop(c *cobra.Command, o *cli.Options, db *postgres.Database, tex
 		return render.JSON(c.OutOrStdout(), map[string]any{"reported": k})
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "%d hits in %d reads of the last minute\n%s\n", k.Hits, k.Reads,
-		cmp.Or(k.Advice, "its program reports nothing to cure; give its own SQL to see what it depends on"))
+		cmp.Or(k.Advice, "its program reports nothing to fix; give its own SQL to see what it depends on"))
 	return err
 }
 

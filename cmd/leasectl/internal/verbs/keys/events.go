@@ -51,7 +51,7 @@ PREFIX selects keys and tags. Hits are not events; "leasectl hotkeys" shows the 
 func Trace(o *cli.Options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trace KEY",
-		Short: "Show why a key misses: who has leased, filled and invalidated it, and with which time to live",
+		Short: "Show why a key misses: who has leased, filled and invalidated it, and with which TTL",
 		Long: `Show the recent history of a key: when it was leased, filled and invalidated, and by which client.
 
 If a key is always a miss, look at what follows each "granted":
@@ -64,7 +64,7 @@ released        the reader sent no value: its load failed, found no row, or cann
 nothing         the load still runs, or its reader has died; see "leasectl leases"
 
 It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
-A touch and an eviction are no events; "leasectl inspect" shows the present time to live.
+A touch and an eviction are no events; "leasectl inspect" shows the present TTL.
 With -o json, each event is one line.` + spellingHelp,
 		Args: oneKey,
 	}

@@ -39,8 +39,8 @@ func Bench(o *cli.Options) *cobra.Command {
 A request either reads one key, and fills it under a lease after a miss, or invalidates one key. Each request has a scheduled time,
 whether or not the earlier ones have returned, and its latency is measured from that time. So a stall shows in all requests that it delays.
 
-It can run beside real data: its keys have a random prefix and a time to live, it removes them when it finishes, and it takes no intents. Its
-requests do count in the metrics, and take processor time from other clients.
+It can run beside real data: its keys have a random prefix and a TTL, it removes them when it finishes, and it takes no intents. Its
+requests do count in the metrics, and take CPU time from other clients.
 
 The exit code is 3 if a request failed, or if the 99th percentile is not below --max-p99.`,
 		Example: `  leasectl bench
