@@ -260,8 +260,8 @@ func isFenced(err error) bool {
 	return inChain(err, func(e error) bool { _, ok := e.(*FencedError); return ok || e == ErrFenced })
 }
 
-// inChain does not look into an OutcomeUnknownError, because a mark inside it does not
-// make the outcome certain.
+// inChain reports whether some error in the chain of err matches. It does not look into an OutcomeUnknownError, because a mark inside
+// it does not make the outcome certain.
 func inChain(err error, is func(error) bool) bool {
 	if _, partly := errors.AsType[*partlyCommittedError](err); partly {
 		return false

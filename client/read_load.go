@@ -249,8 +249,8 @@ func (p *readPath) store(l *sharedLoad, v Value, err error, out *outcome, ends *
 	}
 }
 
-// allowsReplica is true if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead
-// of what the primary shows:
+// allowsReplica reports whether the loads may read a replica. They may if no key can have an open intent, or if the cache is down, so
+// that nobody knows. A replica can be ahead of what the primary shows:
 //
 //	1: it replays a commit, for which the primary still awaits its synchronous standby. 2: R1 reads v2 there. 3: R2 reads v1 on the primary.
 func (p *readPath) allowsReplica(loads []*sharedLoad) bool {

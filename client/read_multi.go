@@ -245,7 +245,8 @@ func (m *multi) readAll() {
 
 func byKey(a, b *reader) int { return strings.Compare(a.key, b.key) }
 
-// decideAll leaves the readers in the order of their keys, as the loader gets them.
+// decideAll applies the rules of a read to each reader that has a reply. It leaves the readers in the order of their keys, as the
+// loader gets them.
 func (m *multi) decideAll() {
 	if len(m.replied) == 0 {
 		return

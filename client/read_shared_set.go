@@ -7,7 +7,7 @@ type readerSet struct{ list []*reader }
 
 func (s *readerSet) len() int { return len(s.list) }
 
-// has also takes nil.
+// has reports whether the set has a reader, which may be nil.
 func (s *readerSet) has(r *reader) bool {
 	return r != nil && r.slot < len(s.list) && s.list[r.slot] == r
 }

@@ -45,7 +45,7 @@ func (k *single) release() {
 	singles.Put(k)
 }
 
-// resume goes on with a Get that is more than a plain hit.
+// resume continues a Get whose first reply was no simple hit.
 func (k *single) resume(first *firstRead) {
 	r := k.reader
 	if k.o.source {

@@ -63,7 +63,8 @@ func addToAftermaths(ctx context.Context, add func(*aftermath)) {
 	}
 }
 
-// repeatAfterCommit does nothing outside of a write function.
+// repeatAfterCommit notes invalidations that must be repeated when the surrounding write function has ended. It does nothing outside
+// of a write function.
 func (w *writePath) repeatAfterCommit(ctx context.Context, how hook.Invalidation, names []string) {
 	if len(names) == 0 {
 		return

@@ -18,8 +18,8 @@ type lendingContext struct {
 	hasLent atomic.Bool
 }
 
-// lend returns nil unless a write function around ctx still runs. Any of them may own the transaction, so the outermost
-// one counts.
+// lend returns a context that notices when a loader uses the values of a surrounding write function. It returns nil unless a write
+// function around ctx still runs. Any of them may own the transaction, so the outermost one counts.
 func lend(ctx context.Context, writer *attempt) (lending *lendingContext) {
 	for a := writer; a != nil; a = a.outer {
 		if given := a.given.Load(); given != nil {

@@ -29,7 +29,8 @@ const (
 //	1: W has locked a row. 2: the writers of k wait for that row. 3: W updates k, and waits for them.
 func isNested(ctx context.Context) bool { return scope.Of(ctx) != nil }
 
-// awaitTurn returns nil for a nested update, and when the caller's time for retries has begun.
+// awaitTurn waits until an update may write, behind the other updates of its keys. It returns nil for a nested update, and when the
+// caller's time for retries has begun.
 func (w *writePath) awaitTurn(ctx context.Context, keys []string, o *updateOptions) (_ *turns.Turn, since time.Time, _ error) {
 	if isNested(ctx) {
 		return nil, time.Now(), nil

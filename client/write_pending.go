@@ -162,7 +162,7 @@ func (w *writePath) repeatPending(s *pendingSet) {
 	}
 }
 
-// staysBusy returns false if the goroutine must end.
+// staysBusy reports whether invalidations are still pending. It returns false if the goroutine must end.
 func (s *pendingSet) staysBusy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

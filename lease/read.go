@@ -155,8 +155,8 @@ func (t *Table) dismiss(e *entry, w *waiter) {
 	t.stats.Parked--
 }
 
-// decide has the read rules, in order: the first that fits decides. It may grant a
-// lease, and never replies to the reader. e may be nil.
+// decide applies the rules of a read, in order: the first that fits decides. It may grant a lease, and never replies to the reader. e
+// may be nil.
 //
 // park is true if the reader must wait for the live lease of e. The answer is written
 // to a, because most reads are hits, and copying the item would cost them more than

@@ -16,7 +16,7 @@ func (h transportHost) Now() int64 { return h.srv.clock.Now() }
 
 func (h transportHost) Session() shard.Session { return h.srv.session.Live() }
 
-// Connected also ends the watchers when the server stops and no other connections are left.
+// Connected records the number of open connections. It also ends the watchers when the server stops and no other connections are left.
 func (h transportHost) Connected(open, streams int) {
 	h.srv.trimmer.connected(open)
 	if open == streams && h.srv.ctx.Err() != nil {

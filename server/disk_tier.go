@@ -20,7 +20,7 @@ func (s *Server) ResizeDisk(bytes int64) error {
 	return s.cfg.Disk.Resize(bytes)
 }
 
-// diskStats returns nil without a tier.
+// diskStats returns the counts of the disk tier. It returns nil without a tier.
 func (s *Server) diskStats() *disk.Stats {
 	if s.cfg.Disk == nil {
 		return nil

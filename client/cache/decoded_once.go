@@ -27,7 +27,8 @@ type decoding[V any] struct {
 func (d *decoding[V]) Size() int                { return clone.Size(d) }
 func (d *decoding[V]) Stored() (uint32, string) { return d.flags, "" }
 
-// setDecodings leaves out the values that need no decoding, those with copies, and those whose decoders belong to the program.
+// setDecodings decides whether the cache remembers its decoded hits. It leaves out the values that need no decoding, those with
+// copies, and those whose decoders belong to the program.
 func (c *Cache[K, V]) setDecodings() {
 	c.decodings = nil
 	t := reflect.TypeFor[V]()

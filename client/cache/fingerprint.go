@@ -47,7 +47,7 @@ func (s *settings) setFingerprints(t reflect.Type, tagged bool) {
 
 const lowestFingerprint = reserved.MaskVersion + 1
 
-// fingerprintOf never returns 0.
+// fingerprintOf turns a hash into the bits of a fingerprint. It never returns 0.
 func fingerprintOf(n uint64) uint32 {
 	return (1 + uint32(n%uint64(reserved.MaskFingerprint/lowestFingerprint))) * lowestFingerprint
 }

@@ -56,8 +56,8 @@ func (r *reading[K, V]) readKeys(ctx context.Context) {
 	r.takeResults(ctx, r.yielded, sides)
 }
 
-// readKnownSides spares the keys that had a hit beside them the request for the other release's value. It returns false if there are none.
-// A miss goes back to its key, which may be free by now.
+// readKnownSides reads those keys from their side keys that had a hit there last time, which spares the request for the other
+// release's value. It returns false if there are none. A miss goes back to its key, which may be free by now.
 func (r *reading[K, V]) readKnownSides(ctx context.Context, known *yields) bool {
 	suffix, keys, all := r.c.sideSuffix(), slices.Clone(r.Keys), make([]int, len(r.Keys))
 	for place, key := range r.Keys {

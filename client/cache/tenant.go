@@ -27,7 +27,8 @@ func (c *Cache[K, V]) Tenant(name string) *Cache[K, V] {
 
 type tenantKey struct{}
 
-// withTenant also sets an empty name, as ctx may have that of another cache whose loader has called.
+// withTenant puts the cache's tenant into a context for its loader. It also sets an empty name, as ctx may have that of another cache
+// whose loader has called.
 func (c *Cache[K, V]) withTenant(ctx context.Context) context.Context {
 	return context.WithValue(ctx, tenantKey{}, c.keys.Tenant)
 }

@@ -87,7 +87,8 @@ func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 	return cmp.Or(hook.Of(c.client).Invalidate(ctx, hook.Invalidation{Verb: protocol.VerbLT}, tags[0]), wrong)
 }
 
-// name leaves out the ids that are invalid. Beside a normalized id it has the given one, for readers without Normalize.
+// name returns the keys and tags that a write of these ids must invalidate. It leaves out the ids that are invalid. Beside a
+// normalized id it has the given one, for readers without Normalize.
 func (c *Cache[K, V]) name(ids []K, tags []string) *name {
 	n := &name{client: c.client, use: c.use, tenant: c.keys.Tenant, tags: retain.Strings(tags), err: c.err}
 	if c.err != nil {

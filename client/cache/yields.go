@@ -22,7 +22,8 @@ type yield struct {
 	statements int64 // the loader's deps.Source.KnownStatements when it left the key
 }
 
-// recentYields is nil unless the kind has met another release lately, so that other hits do not pay for the map.
+// recentYields returns the side keys that the kind uses. It is nil unless the kind has met another release lately, so that other hits
+// do not pay for the map.
 func (k *kindUse) recentYields() *yields {
 	y := k.yields.Load()
 	if y != nil && time.Since(*y.newest.Load()) > 2*maxYield {

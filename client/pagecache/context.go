@@ -81,7 +81,8 @@ func (l *lookups) keys() []any {
 	return nil
 }
 
-// noteVain may lose a key to a concurrent call. The next rendering notes that key again.
+// noteVain remembers a key that a handler has looked up in its context without finding a value. It may lose a key to a concurrent
+// call. The next rendering notes that key again.
 func (l *lookups) noteVain(key any) {
 	keys := l.keys()
 	if len(keys) < maxVainKeys && reflect.ValueOf(key).Comparable() && !slices.Contains(keys, key) {

@@ -63,7 +63,7 @@ func markShared(header http.Header, seconds int) {
 	}
 }
 
-// addVary leaves one line, because older releases of nginx obey only the last one.
+// addVary adds names to the header Vary. It leaves one line, because older releases of nginx obey only the last one.
 func addVary(header http.Header, names ...string) {
 	if len(names) == 0 && len(header["Vary"]) < 2 {
 		return

@@ -154,8 +154,8 @@ func (t *connTx) ask(ctx context.Context) error {
 	return err
 }
 
-// settle returns nil if the transaction is to be committed after fn has returned err. Its error is marked by
-// client.RolledBack unless a part of the transaction may have been committed.
+// settle decides the outcome of a transaction. It returns nil if the transaction is to be committed after fn has returned err. Its
+// error is marked by client.RolledBack unless a part of the transaction may have been committed.
 func (t *connTx) settle(ctx context.Context, err error) error {
 	t.closeOpen()
 	t.mu.Lock()
@@ -196,7 +196,7 @@ func marked(err error, conflict bool) error {
 // endTimeout limits each statement that ends a transaction, or asks for its state.
 const endTimeout = 5 * time.Second
 
-// commit does not end with ctx, because a cancelled COMMIT has an unknown outcome.
+// commit sends COMMIT. It does not end with ctx, because a cancelled COMMIT has an unknown outcome.
 func (t *connTx) commit(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
@@ -205,7 +205,7 @@ func (t *connTx) commit(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// rollback returns nil if the database has accepted the ROLLBACK.
+// rollback sends ROLLBACK. It returns nil if the database has accepted the ROLLBACK.
 func (t *connTx) rollback() error {
 	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 	defer cancel()

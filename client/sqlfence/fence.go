@@ -157,8 +157,8 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 	return nil
 }
 
-// Installed returns nil if the cluster may be used. It returns ErrNotInstalled if a shard has no row, and
-// client.ErrMustNotFill if the cluster is retired (client.ErrRetired), or if one that was installed before it is not.
+// Installed checks the fence of a cluster. It returns nil if the cluster may be used. It returns ErrNotInstalled if a shard has no
+// row, and client.ErrMustNotFill if the cluster is retired (client.ErrRetired), or if one that was installed before it is not.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
 	err := f.d.installed(ctx, cluster, shards)
 	if errors.Is(err, ErrNotInstalled) {

@@ -296,7 +296,7 @@ func (m *mysql) fence(ctx context.Context, cluster string, shard uint32, token i
 	return err
 }
 
-// retire may take longer than fence: there can be many rows.
+// retire raises all fence rows of a cluster to their highest value. It may take longer than fence: there can be many rows.
 func (m *mysql) retire(ctx context.Context, cluster string) error {
 	others, err := m.raise(ctx, myText(cluster), math.MaxInt64, retireTimeout)
 	if err == errNoRows {
@@ -350,7 +350,8 @@ func (m *mysql) raise(ctx context.Context, where string, token int64, within tim
 	return nil, tx.durable(ctx)
 }
 
-// read does not declare its transaction READ ONLY, because proxies send such transactions to replicas.
+// read runs fn in one snapshot on the primary. It does not declare its transaction READ ONLY, because proxies send such transactions
+// to replicas.
 func (m *mysql) read(ctx context.Context, fn func(Conn) error) error {
 	tx, err := m.beginOnPrimary(ctx, mySnapshot)
 	if err != nil {
@@ -380,7 +381,8 @@ func (m *mysql) tryReadOnly(ctx context.Context, begun func(), statement string,
 	return rows.Close()
 }
 
-// checkMigration relies on InnoDB, which refuses to read a table that was built after the snapshot.
+// checkMigration returns ErrMigrated if a table has changed under a load. It relies on InnoDB, which refuses to read a table that was
+// built after the snapshot.
 func (m *mysql) checkMigration(_ context.Context, conn Conn, _ rules.Attempt, result error) error {
 	tx := conn.(*connTx)
 	if tx.migrated.Load() || myNumber(result) == myTableChanged {

@@ -79,7 +79,7 @@ func (e *engines) await(ctx context.Context) {
 	}
 }
 
-// allTransactional returns false if there is no answer.
+// allTransactional reports whether all tables of the database have transactions. It returns false if there is no answer.
 func (e *engines) allTransactional(ctx context.Context) bool {
 	e.await(ctx)
 	e.mu.Lock()

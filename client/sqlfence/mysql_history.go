@@ -55,9 +55,9 @@ type myHistories struct {
 	created map[string]int64
 }
 
-// sign needs one statement while the server tells the same as before. Otherwise a transaction follows, which makes sure
-// that it is the primary. A session that does not commit by itself always gets one, because the statement would leave
-// one open.
+// sign returns the number that identifies the server's history. It needs one statement while the server tells the same as before.
+// Otherwise a transaction follows, which makes sure that it is the primary. A session that does not commit by itself always gets one,
+// because the statement would leave one open.
 func (m *mysql) sign(ctx context.Context) (uint64, error) {
 	var found myServer
 	last := m.histories.lastServer()

@@ -130,8 +130,8 @@ func (t *connTx) lockTimeout(ctx context.Context, d time.Duration) error {
 	return err
 }
 
-// keepsOpen is true for errors of the data (SQLSTATE 21 to 23), of the statement's text (42) and of the
-// application's procedures (45).
+// keepsOpen reports whether the transaction is still open after an error. It is after errors of the data (SQLSTATE 21 to 23), of the
+// statement's text (42) and of the application's procedures (45).
 func (m *mysql) keepsOpen(err error) bool {
 	number, state := myError(err)
 	if len(state) != 5 || number == myNoSavepoint {
@@ -144,7 +144,7 @@ func (m *mysql) keepsOpen(err error) bool {
 	return false
 }
 
-// failsLate is true for queries that may wait for a lock: the server may begin its reply before that.
+// failsLate reports whether a query may fail after its reply has begun, as one may that waits for a lock.
 func (m *mysql) failsLate(query string) bool {
 	if m.o.Isolation >= sql.LevelSerializable {
 		return true // every read takes locks

@@ -39,8 +39,8 @@ func (o *openRows) none() error {
 	return nil
 }
 
-// forgetClosed must not wait, but does if the program sends a statement while it holds sql.RawBytes of rows whose
-// context has ended. database/sql cannot end a sql.Tx then either.
+// forgetClosed drops the closed rows from the list. It must not wait, but does if the program sends a statement while it holds
+// sql.RawBytes of rows whose context has ended. database/sql cannot end a sql.Tx then either.
 func (o *openRows) forgetClosed() {
 	o.list = slices.DeleteFunc(o.list, func(rows *sql.Rows) bool {
 		_, err := rows.Columns() // the only method that tells without reading on

@@ -33,7 +33,7 @@ const (
 	markSeconds = 2
 )
 
-// markKey has the kind and tenant of the key, and no id has it.
+// markKey returns the key under which a waiting caller leaves its mark. It has the kind and tenant of the key, and no id has it.
 func (c *contest) markKey() string {
 	prefix, _, _ := strings.Cut(c.key, ":")
 	return prefix + ":%w" + strconv.FormatUint(shard.Hash([]byte(c.key)), 36)
@@ -49,7 +49,7 @@ func (c *contest) enter(ctx context.Context) {
 	c.nextMark = time.Now().Add(turns.StreakGap)
 }
 
-// yield leaves its caller half of its time.
+// yield waits while another caller's mark stays on the key. It leaves its caller half of its time.
 func (c *contest) yield(ctx context.Context) {
 	limit := lookEvery
 	if end, ok := ctx.Deadline(); ok {
@@ -66,7 +66,8 @@ func (c *contest) yield(ctx context.Context) {
 	}
 }
 
-// waitAfterLoss returns false if ctx has ended.
+// waitAfterLoss pauses after a lost attempt, and leaves a mark that asks the other callers to yield. It returns false if ctx has
+// ended.
 func (c *contest) waitAfterLoss(ctx context.Context) bool {
 	c.looked = time.Now()
 	end, hasDeadline := ctx.Deadline()

@@ -91,7 +91,7 @@ func (h *holder) attempt(ctx context.Context) error {
 	}
 }
 
-// acquire returns ErrLocked if another holder has the lock.
+// acquire makes one attempt to take the lock. It returns ErrLocked if another holder has the lock.
 func (h *holder) acquire(ctx context.Context) error {
 	err := h.addLock(ctx)
 	if h.unsure && err != nil && !errors.Is(err, ErrLocked) && !errors.Is(err, ErrOutcomeUnknown) {

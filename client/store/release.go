@@ -13,7 +13,8 @@ import (
 // maxRelease limits how long an outage holds up a caller that has done its work.
 const maxRelease = 2 * time.Second
 
-// release returns an error only if the lock was lost, or the user may not delete it. After other failures, end repeats it.
+// release removes the lock. It returns an error only if the lock was lost, or the user may not delete it. After other failures, end
+// repeats it.
 func (h *holder) release(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, min(maxRelease, time.Until(h.until)))
 	defer cancel()
@@ -61,7 +62,8 @@ func (h *holder) end() {
 // lateFor is how long after a node's next reply it may still execute an unanswered request of another connection.
 const lateFor = 3 * time.Second
 
-// cleanUp goes on until the lock is gone, it has expired, or the client is closed.
+// cleanUp removes, in the background, a lock that this holder may still have. It goes on until the lock is gone, it has expired, or
+// the client is closed.
 func (h *holder) cleanUp() {
 	ctx, cancel := context.WithTimeout(h.plain.Router.Context(), time.Duration(h.seconds)*time.Second+lateFor)
 	defer cancel()

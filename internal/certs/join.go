@@ -121,7 +121,8 @@ func (t *Token) verifyCluster(s tls.ConnectionState) error {
 	return errors.New("the node and the join token belong to different authorities: check --join")
 }
 
-// joinServer also shows the authorities, of which a new node knows only a hash.
+// joinServer returns the TLS configuration for nodes that join with a token. It also shows the authorities, of which a new node knows
+// only a hash.
 func (m *material) joinServer() *tls.Config {
 	c := m.server(tls.NoClientCert)
 	c.NextProtos = []string{joinProtocol}

@@ -24,7 +24,8 @@ func (f *File) Identity() string {
 	return fmt.Sprintf("%s/%d/%d", boot, file.Dev, file.Ino)
 }
 
-// isLocal is false for network file systems, which can lose a lock, and for overlays and FUSE, whose numbers may repeat.
+// isLocal reports whether a file system can be trusted to identify a file. Network file systems can lose a lock, and the numbers of
+// overlays and FUSE may repeat.
 func isLocal(kind uint32) bool {
 	return slices.Contains([]uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC}, kind)
 }

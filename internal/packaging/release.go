@@ -61,7 +61,7 @@ func versionOf(described string, commit time.Time) string {
 	return fmt.Sprintf("%s.%d-0.%s%s", parts[1], patch+1, stamp, id)
 }
 
-// git returns "" outside a repository.
+// git runs git, and returns its output. It returns "" outside a repository.
 func git(args ...string) string {
 	out, _ := exec.Command("git", args...).Output()
 	return strings.TrimSpace(string(out))

@@ -16,7 +16,7 @@ import (
 // tree maps the paths of files to their contents. A path that ends with a slash is a directory; parents are implied.
 type tree map[string][]byte
 
-// readTree leaves out hidden files, which are those of an editor or a file manager.
+// readTree reads all files below a directory. It leaves out hidden files, which are those of an editor or a file manager.
 func readTree(dir string) (tree, error) {
 	t, root := tree{}, os.DirFS(dir)
 	return t, fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {

@@ -15,7 +15,8 @@ type rawWriter struct {
 	once func(fd uintptr) bool
 }
 
-// newRawWriter returns nil if the connection has no file descriptor.
+// newRawWriter returns a writer that writes to the connection without blocking. It returns nil if the connection has no file
+// descriptor.
 func newRawWriter(nc net.Conn) *rawWriter {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

@@ -38,7 +38,7 @@ func available(root fs.FS) (bytes int64, source string, err error) {
 // memory.high the system slows a process down until it hardly runs.
 var limitFiles = []string{"memory.max", "memory.high", "memory.limit_in_bytes"}
 
-// readLimit returns false if there is no limit: the root of a hierarchy has no such file.
+// readLimit reads a memory limit of a control group. It returns false if there is no limit: the root of a hierarchy has no such file.
 func readLimit(root fs.FS, file string) (int64, bool) {
 	text, err := fs.ReadFile(root, file)
 	if err != nil {

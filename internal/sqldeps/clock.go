@@ -48,7 +48,7 @@ func Leaves(arg any) iter.Seq[reflect.Value] {
 	return func(yield func(reflect.Value) bool) { walk(reflect.ValueOf(arg), 0, yield) }
 }
 
-// walk returns false once yield has.
+// walk passes the leaves of a value to yield. It returns false once yield has.
 func walk(v reflect.Value, depth int, yield func(reflect.Value) bool) bool {
 	const maxDepth = 16
 	if !v.IsValid() || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && v.IsNil() {

@@ -47,7 +47,7 @@ func (r *planReader) equalities(condition string) (all []equality) {
 	return all
 }
 
-// comparison returns nothing unless the tokens are an equality. One of two columns counts for both.
+// comparison parses an equality, and returns nothing for other tokens. One of two columns counts for both.
 func (r *planReader) comparison(tokens []token) (all []equality) {
 	p := &conditionParser{planReader: r, rest: tokens}
 	left, right := p.comparison()

@@ -46,7 +46,7 @@ SELECT DISTINCT refobjid::int8, coalesce(ev_class, objid)::int8 FROM pg_depend L
 WHERE refobjid >= 16384 AND classid IN ('pg_rewrite'::regclass, 'pg_operator'::regclass, 'pg_proc'::regclass)
 	AND refclassid IN ('pg_class'::regclass, 'pg_operator'::regclass, 'pg_proc'::regclass)`
 
-// ReadFunctions needs a transaction with NoJIT.
+// ReadFunctions reads the effects of all functions from the catalog. It needs a transaction with NoJIT.
 func ReadFunctions(ctx context.Context, tx Session) (Functions, error) {
 	g := callGraph{objects: make(map[int64]*object), callers: make(map[string][]*object)}
 	var id, user, effects int64

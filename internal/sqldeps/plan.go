@@ -187,7 +187,8 @@ var (
 	mergeNodes = []string{"Append", "Merge Append", "Recursive Union", "SetOp"}
 )
 
-// readPlan may fail with a noPlan. The planner runs some of the statement's calls.
+// readPlan lets the database plan a statement, and reads from the plan which rows it selects. It may fail with a noPlan. The planner
+// runs some of the statement's calls.
 func readPlan(ctx context.Context, tx Session, text string, prep *prepared, relations []*relation, used *words, m *meaning) (*plan, error) {
 	if prep.version > NewestTested {
 		return nil, noPlan(fmt.Sprintf("this release of Leasecache does not know the plans of PostgreSQL %d", prep.version))
@@ -240,7 +241,8 @@ type planReader struct {
 	nodes      int
 }
 
-// findScans returns false for a plan that may read rows in another way, or that is so large that its own parameters may reach shift.
+// findScans collects the scans of a plan. It returns false for a plan that may read rows in another way, or that is so large that its
+// own parameters may reach shift.
 func (r *planReader) findScans(n *node, merged bool) bool {
 	r.nodes++
 	if r.nodes > shift || n.Type == "Custom Scan" || n.Type == "Foreign Scan" {

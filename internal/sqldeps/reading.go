@@ -112,7 +112,8 @@ func (p *plan) selections(r *relation, loose bool) (all []Selection) {
 	return all
 }
 
-// bindings also follows joins, as in item.order_id = orders.id where orders.id = $1.
+// bindings returns the columns of a scan that equal a parameter. It also follows joins, as in item.order_id = orders.id where
+// orders.id = $1.
 func (s *scan) bindings(equalities []equality, depth int) (all Selection) {
 	const maxJoins = 8
 	for _, e := range equalities {

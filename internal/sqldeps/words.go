@@ -249,7 +249,7 @@ func unquote(s string) (content string, length int) {
 	}
 }
 
-// commentLength returns 0 if the comment does not end. Comments nest.
+// commentLength returns the length of the comment at the beginning of s. It returns 0 if the comment does not end. Comments nest.
 func commentLength(s string) int {
 	for i, depth := 0, 0; i+1 < len(s); i++ {
 		switch s[i : i+2] {

@@ -18,7 +18,7 @@ func (s *Server) disk(*http.Request) (any, error) {
 	return diskJSON(&n), nil
 }
 
-// diskJSON returns nil without a tier.
+// diskJSON describes the disk tier for the API. It returns nil without a tier.
 func diskJSON(n *server.Snapshot) *api.Disk {
 	d := n.Disk
 	if d == nil {

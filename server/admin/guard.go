@@ -139,7 +139,8 @@ func tokenOf(r *http.Request) (name, secret string, ok bool) {
 	return r.BasicAuth()
 }
 
-// needsLogin is true whenever clients may have to log in, because the API shows their values, and can add an administrator.
+// needsLogin reports whether the API needs a login. It does whenever clients may have to log in, because the API shows their values,
+// and can add an administrator.
 func (s *Server) needsLogin() bool {
 	users := s.srv.Users().Table()
 	return s.login || !s.insecure && (users.Required() || users.Lags() && s.mayHaveUsers)

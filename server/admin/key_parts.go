@@ -98,7 +98,7 @@ func (s *Server) stateOfPart(r *http.Request, key string, recorded parts.Digest)
 	return api.PartChanged
 }
 
-// peekFor returns nil if the user of a request may not see a key, or if its owner does not reply.
+// peekFor reads a key at its owner. It returns nil if the user of a request may not see a key, or if its owner does not reply.
 func (s *Server) peekFor(r *http.Request, key string) *api.Get {
 	name := api.Name{Key64: base64.StdEncoding.EncodeToString([]byte(key))}
 	if !maySee(r, name) {

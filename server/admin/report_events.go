@@ -231,7 +231,7 @@ func keyPrefix(key []byte) []byte {
 	return key[:bytes.LastIndexAny(key, separators)+1]
 }
 
-// clientOf returns "" if the client is not known.
+// clientOf describes a client as user@address via node. It returns "" if the client is not known.
 func clientOf(o server.Origin) string {
 	client := o.Client
 	if client != "" && o.User != "" {

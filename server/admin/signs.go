@@ -16,7 +16,8 @@ func (s *Server) signs(*http.Request) (any, error) {
 	return out, nil
 }
 
-// nameSign needs the cluster in the request for the reason that fence gives.
+// nameSign passes the sign of the database's history to the shards of this node. It needs the cluster in the request for the reason
+// that fence gives.
 func (s *Server) nameSign(r *http.Request) (any, error) {
 	var req api.SignRequest
 	if err := decodeBody(r, &req); err != nil {

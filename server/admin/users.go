@@ -138,7 +138,8 @@ func (c *userChange) unknown() error {
 	return refusef("there is no user %q: `leasectl user list` has their names", c.Name)
 }
 
-// remove also removes the user from the files of nodes that have left. A member's file would bring it back, with all rights.
+// remove removes a user. It also removes the user from the files of nodes that have left. A member's file would bring it back, with
+// all rights.
 func (c *userChange) remove(d *access.Document, members []string) error {
 	_, found := d.Users[c.Name]
 	delete(d.Users, c.Name)

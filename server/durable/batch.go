@@ -98,7 +98,8 @@ func (d *Store) state() byte {
 	return bit(isCrowded, d.room.crowded()) | bit(isStuck, d.journal.isStuck())
 }
 
-// receive does not need a role, because the owner's state may be ahead. It refuses a former owner:
+// receive applies one shard's section of a batch to its backup, and reports whether it has done so. It does not need a role, because
+// the owner's state may be ahead. It refuses a former owner:
 //
 //	1 A's batch with k is delayed. 2 B takes over, deletes k, and hands the shard to C. 3 The batch arrives. 4 C dies.
 func (s *Shard) receive(section []byte, now int64, wait *Wait) bool {

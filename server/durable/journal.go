@@ -158,7 +158,8 @@ func (j *journal) noteSweep() {
 	}
 }
 
-// keepJournal has a journal whenever a prefix is declared. The next declaration logs the label of each shard again.
+// keepJournal writes the journal whenever a prefix is declared, and removes it when none is. The next declaration logs the label of
+// each shard again.
 func (d *Store) keepJournal(files Files) {
 	j := &d.journal
 	defer close(j.closed)

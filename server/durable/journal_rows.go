@@ -65,7 +65,7 @@ func (s *Shard) awaitSync(change uint64) {
 	}
 }
 
-// logLabel needs no wait, because a label that the disk lacks has no values there.
+// logLabel queues the shard's label for the journal. It needs no wait, because a label that the disk lacks has no values there.
 func (s *Shard) logLabel() {
 	if s.store.journal.used.Load() {
 		s.label = true
@@ -212,7 +212,8 @@ func (d *Store) ReadJournal(read func(visit func(key, value []byte) error) error
 	})
 }
 
-// readLabel leaves each shard with its own declaration, until the first Declare.
+// readLabel restores a shard's id and declaration from its label. It leaves each shard with its own declaration, until the first
+// Declare.
 func (s *Shard) readLabel(row []byte) error {
 	const idSize = 8
 	declared := new(shard.Declaration)

@@ -79,7 +79,7 @@ func (ps *pages) beginPage() {
 	}
 }
 
-// free leaves the key of a record readable. Its shard is locked.
+// free gives the memory of a record back. It leaves the key of a record readable. Its shard is locked.
 func (ps *pages) free(r record) {
 	if r.page() == 0 {
 		return

@@ -73,7 +73,8 @@ func (s *Shard) AdmitRead(key []byte) error {
 	return nil
 }
 
-// AdmitChange also precedes a command that may change a value. It returns ErrDisk if the change could not be confirmed.
+// AdmitChange returns ErrDisk if a change could not be confirmed. Call it before each command that may change a value. It returns
+// ErrDisk if the change could not be confirmed.
 func (s *Shard) AdmitChange() error {
 	if s.store.journal.isStuck() || s.lacksBackup() {
 		return ErrDisk
@@ -83,7 +84,7 @@ func (s *Shard) AdmitChange() error {
 
 func (s *Shard) spaceOf(key []byte) *space { return &s.spaces[s.declared.Prefixes.Of(key)] }
 
-// record returns nil if the key has none.
+// record returns the record of a key, or nil if it has none.
 func (s *Shard) record(key []byte) record {
 	if s.recent == nil || !bytes.Equal(s.recent.key(), key) {
 		s.recent = s.spaceOf(key).get(key)

@@ -31,7 +31,7 @@ func (w *Wait) AddKey(s *Shard, key []byte) {
 	}
 }
 
-// lastChange may be any deletion for a key without a value.
+// lastChange returns the number of the last change of a key. For a key without a value, that is the last deletion of any key.
 func (s *Shard) lastChange(key []byte) uint64 {
 	if r := s.record(key); r != nil {
 		return max(r.change(), s.inherited)

@@ -34,7 +34,7 @@ func (c *Copy) readRows(numbers []uint64) [][]byte {
 	return rows
 }
 
-// addRow returns false if the batch has no room.
+// addRow adds a row of the disk tier to the batch, if it is still current. It returns false if the batch has no room.
 func (c *Copy) addRow(number uint64, row []byte, now int64) bool {
 	var r record
 	if _, ok := r.read(row, c.w.origin); !ok || !c.w.valid(c.s, &r, now) {

@@ -33,7 +33,7 @@ func (w *Owner) Prefetch(keys [][]byte) {
 	prefetchRecords(shards[:len(keys)], hashes[:])
 }
 
-// prefetchIndex needs no lock, because a bucket keeps its partition.
+// prefetchIndex loads the index entry of a key into the processor's cache. It needs no lock, because a bucket keeps its partition.
 func (s *localShard) prefetchIndex(hash uint64) { s.bucket.mu.part.PrefetchIndex(hash) }
 
 func prefetchRecords(shards []*localShard, hashes []uint64) {

@@ -218,8 +218,8 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration, onlyGuarded
 	return values, err
 }
 
-// decodeState also reads the first format, which has the hashes of tags without a key. Its bumps count as forgotten, which voids the
-// tagged rows that are older than the last bump.
+// decodeState decodes the saved state of the shards. It also reads the first format, which has the hashes of tags without a key. Its
+// bumps count as forgotten, which voids the tagged rows that are older than the last bump.
 func decodeState(frame []byte) (state savedState, err error) {
 	if err = gob.NewDecoder(bytes.NewReader(frame)).Decode(&state); err == nil {
 		return state, nil

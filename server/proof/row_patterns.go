@@ -19,7 +19,8 @@ func rowPatterns(patterns []string) (fixed []string) {
 	return fixed
 }
 
-// removeColons leaves only the colons that an expression spells out.
+// removeColons changes a regular expression so that its classes of characters match no colon. It leaves only the colons that an
+// expression spells out.
 func removeColons(re *syntax.Regexp) {
 	if re.Op == syntax.OpAnyChar || re.Op == syntax.OpAnyCharNotNL {
 		re.Op = syntax.OpCharClass

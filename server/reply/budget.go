@@ -79,9 +79,9 @@ func (b *Budget) Spent() bool { return b.used.Load() >= b.limit }
 // replies are written in smaller batches.
 func (b *Budget) Tight() bool { return b.used.Load() >= b.limit/2 }
 
-// MayGetTight also counts the batches that other goroutines are composing, as if each were full and ended with a
-// value of this size. Then large values reserve their memory. Small ones go on as usual, because smaller batches would
-// more than halve their rate.
+// MayGetTight reports whether memory may soon be tight. It also counts the batches that other goroutines are composing, as if each
+// were full and ended with a value of this size. Then large values reserve their memory. Small ones go on as usual, because smaller
+// batches would more than halve their rate.
 func (b *Budget) MayGetTight(value int) bool {
 	others := max(b.composing.Load()-1, 0)
 	return b.used.Load()+others*int64(FullBatch+value) >= b.limit/2

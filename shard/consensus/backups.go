@@ -31,7 +31,7 @@ type Backups interface {
 	DropCopies()
 }
 
-// UseBackups must precede Run if keys can be declared durable.
+// UseBackups sets the component that keeps the durable values. Call it before Run if keys can be declared durable.
 func (n *Node) UseBackups(b Backups) { n.backups = b }
 
 // KnowsPrefixes reports whether the Host has the newest durable prefixes. A node that has just started may have missed a
@@ -66,7 +66,8 @@ func (a *agent) newRoles(st *control.State) roles {
 	return roles{declared: st.Durable, isNew: st.Durable.Changes > 0 && !known, ttl: st.Settings.TTL, former: a.n.claimable(st)}
 }
 
-// addRole leaves the loaded values of a shard alone until Resume is decided.
+// addRole adds this node's role for a shard's durable values to a list. It leaves the loaded values of a shard alone until Resume is
+// decided.
 func (a *agent) addRole(to *roles, st *control.State, id shard.ID) {
 	hasRole := func(former shard.Session) bool { return st.Role(id, former).Values != 0 }
 	if (to.isNew || st.HasDurable()) && !slices.ContainsFunc(to.former, hasRole) {

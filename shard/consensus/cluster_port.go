@@ -22,7 +22,7 @@ func (t *portConversation) Close() {
 	}
 }
 
-// Serve does not block: requests that need an agreement run in a goroutine.
+// Serve handles one request of another node. It does not block: requests that need an agreement run in a goroutine.
 func (t *portConversation) Serve(q peer.Request, r peer.Reply) {
 	if q.Kind == peer.KindClaim {
 		t.n.receiveClaim(q.Payload)

@@ -18,7 +18,7 @@ type pacer struct {
 
 func newPacer(rate int64) *pacer { return &pacer{rate: rate, turn: make(chan struct{}, 1)} }
 
-// awaitTurn returns false, without the turn, if the context ends or enough is set.
+// awaitTurn waits until a move may send its next batch. It returns false, without the turn, if the context ends or enough is set.
 func (p *pacer) awaitTurn(ctx context.Context, enough *atomic.Bool) bool {
 	select {
 	case p.turn <- struct{}{}:

@@ -38,7 +38,7 @@ func (s *servingNodes) isClean(node string) bool {
 
 const askOthersEvery = 200 * time.Millisecond
 
-// askOthers does not wait for the replies.
+// askOthers asks the other nodes what they serve. It does not wait for the replies.
 func (a *agent) askOthers() {
 	s := &a.serving
 	if time.Since(s.asked) < askOthersEvery {

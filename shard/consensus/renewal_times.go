@@ -20,7 +20,7 @@ type renewalTime struct {
 	at  time.Time // zero: unknown, as the session is older than this process
 }
 
-// update must be called some times a second.
+// update records when each session was last renewed. Call it several times a second.
 func (p *renewalTimes) update(st *control.State, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,8 +2,8 @@ package control
 
 import "github.com/leasecache/leasecache/shard"
 
-// applyRegister does not end a session that the node already has: its process may be paused and
-// not know of this registration.
+// applyRegister gives a node a new session. It does not end a session that the node already has: its process may be paused and not
+// know of this registration.
 func (st *State) applyRegister(index uint64, e Register) Result {
 	m, ok := st.Members[e.Node]
 	switch {

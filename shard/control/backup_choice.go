@@ -23,7 +23,8 @@ type Candidate struct {
 	seed    uint64
 }
 
-// Candidates leaves out a node that stops, is removed or withholds its journal, and one whose former session has not ended yet.
+// Candidates returns the nodes that could keep a backup for an owner. It leaves out a node that stops, is removed or withholds its
+// journal, and one whose former session has not ended yet.
 func (st *State) Candidates(owner shard.Session) (all []Candidate) {
 	sessions := make(map[string]int)
 	for _, s := range st.Sessions {

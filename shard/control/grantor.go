@@ -247,7 +247,8 @@ func (g *Grantor) receivers(now Mono, st *State, due []shard.Session) []receiver
 	return nodes
 }
 
-// withoutSlow leaves in the slow nodes that are draining, because their shards must still move.
+// withoutSlow removes the slow nodes from the receivers of shards, unless no others are left. It keeps those that are draining,
+// because their shards must still move.
 func (g *Grantor) withoutSlow(nodes []receiver, st *State) []receiver {
 	slow := func(r receiver) bool { return slices.Contains(g.Slow, st.Sessions[r.session].Node) }
 	if !slices.ContainsFunc(nodes, func(r receiver) bool { return !r.draining && !slow(r) }) {

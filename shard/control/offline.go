@@ -58,7 +58,8 @@ func (st *State) WaitsFor(node string, journal JournalID) bool {
 	return false
 }
 
-// canTakeOffline is false while the stored state has a session of 0.15.0 or earlier, whose values are in no journal.
+// canTakeOffline reports whether shards may go offline. They may not while the stored state has a session of 0.15.0 or earlier, whose
+// values are in no journal.
 func (st *State) canTakeOffline() bool {
 	for _, s := range st.Sessions {
 		if s.Node != "" && s.Count < withheldCount {
@@ -172,7 +173,7 @@ func (st *State) offlineRole(id shard.ID, of shard.Session) (values uint64) {
 	return 0
 }
 
-// returns has the moves of the offline shards to the nodes that are back.
+// returns lists the moves of the offline shards to the nodes that are back.
 func (st *State) returns() (moves []Assignment) {
 	for _, id := range slices.Sorted(maps.Keys(st.Offline)) {
 		if s := &st.Shards[id]; s.Backup.On != 0 && !st.Sessions[s.Backup.On].Draining {

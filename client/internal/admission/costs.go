@@ -97,7 +97,8 @@ func (c *costs) addCheck(d time.Duration) {
 	}
 }
 
-// checkTime has a margin. Over a network, a check takes about as long as a cheap statement, and that tie is no gain.
+// checkTime returns what a check of the session is taken to cost, with a margin. Over a network, a check takes about as long as a
+// cheap statement, and that tie is no gain.
 func (c *costs) checkTime() time.Duration { return c.checks.usual * 3 / 2 }
 
 // estimate updates the estimates, and returns the time of a miss beyond the bare statement.

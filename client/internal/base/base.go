@@ -59,7 +59,8 @@ func (e *BadIDs) Unwrap() error { return e.first }
 // runtime doubles it several times during each read or load.
 func GrowStack() { enterLargeFrame(false) }
 
-// enterLargeFrame needs a large frame, but writes it only with use. Clearing it would evict 12 KiB from the processor's cache.
+// enterLargeFrame grows the goroutine's stack, by a large frame that it writes only with use. Clearing it would evict 12 KiB from the
+// processor's cache.
 //
 //go:noinline
 func enterLargeFrame(use bool) {

@@ -20,7 +20,7 @@ var origin = time.Now()
 // At returns the Instant of a time.
 func At(t time.Time) Instant { return Instant{mono: int64(t.Sub(origin)), wall: t.UnixNano()} }
 
-// before is false for the zero Instant as the end.
+// before reports whether a is before end by both clocks. It is false if end is the zero Instant.
 func (a Instant) before(end Instant) bool { return a.mono < end.mono && a.wall < end.wall }
 
 // Claim is the right to use a copy of one key. The zero Claim never holds.

@@ -95,7 +95,8 @@ func isNil(v reflect.Value) bool {
 // usualTag matches the tags whose meaning is certain.
 var usualTag = regexp.MustCompile(`^(\w[\w.-]*)?(,omitempty|,omitzero)*$`)
 
-// ofStruct also takes an embedded struct. names has those of the fields so far, because JSON drops fields that share one.
+// ofStruct returns the plan for a struct, which may be an embedded one. names has those of the fields so far, because JSON drops
+// fields that share one.
 func (all jsonPlans) ofStruct(t reflect.Type, names map[string]bool) *plan {
 	p := new(plan)
 	for f := range t.Fields() {

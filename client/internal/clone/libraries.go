@@ -20,7 +20,7 @@ var knownDecoders = []string{
 
 func hasKnownDecoder(t reflect.Type) bool { return slices.Contains(knownDecoders, t.PkgPath()) }
 
-// isImmutable is true for a type with private references, if none of its methods changes what they refer to.
+// isImmutable reports whether a type has private references whose targets none of its methods changes.
 func isImmutable(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && (t.PkgPath() == "github.com/shopspring/decimal" || t.PkgPath() == "net/netip")
 }

@@ -235,7 +235,7 @@ func (k *Call) fail(err error) {
 	}
 }
 
-// wait returns nil when the call has ended, or else the reason why the caller should leave.
+// wait blocks until the call has ended. It returns nil when the call has ended, or else the reason why the caller should leave.
 func (k *Call) wait(ctx context.Context) error {
 	var ended bool
 	if over := ctx.Done(); over == nil { // a select would take longer

@@ -43,7 +43,7 @@ func direct(nc net.Conn) io.ReadWriter {
 	return s
 }
 
-// call returns false if the socket is not ready.
+// call makes one system call on the socket, without blocking. It returns false if the socket is not ready.
 func (s *directSocket) call(trap, fd, flags uintptr) bool {
 	for {
 		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))), uintptr(len(s.buf)), flags|syscall.MSG_DONTWAIT, 0, 0)

@@ -33,7 +33,8 @@ func (f *Factory) MaxItem(ctx context.Context, on *Conn) (int, error) {
 	return int(on.maxItem.Load()), nil
 }
 
-// askMaxItem needs a connection of its own, because the reply to stats has no opaque.
+// askMaxItem asks a node for the size of the largest value that it accepts. It needs a connection of its own, because the reply to
+// stats has no opaque.
 func (f *Factory) askMaxItem(ctx context.Context, addr string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*f.DialTimeout)
 	defer cancel()

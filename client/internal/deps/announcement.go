@@ -19,7 +19,7 @@ type announcementCopy struct {
 	digest parts.Digest
 }
 
-// copy returns nil unless the claim on the copy holds.
+// copy returns the kept copy of the announcement, or nil unless the claim on it holds.
 func (c *Checker) copy() *announcementCopy {
 	a := c.announcement.Load()
 	if a == nil || !a.claim.Holds(claims.At(time.Now())) {

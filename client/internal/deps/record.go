@@ -37,7 +37,7 @@ type Recorder struct {
 
 type recorderKey struct{}
 
-// RecorderOf returns nil unless the parts of the calling loader are recorded.
+// RecorderOf returns the Recorder of the calling loader's parts, or nil if they are not recorded.
 func RecorderOf(ctx context.Context) *Recorder {
 	r, _ := ctx.Value(recorderKey{}).(*Recorder)
 	return r

@@ -48,8 +48,8 @@ func (s *Source) judgeSession(h *Hit, session string) {
 	}
 }
 
-// refusesFirst is true once. A client replaces one value of each kind, which shows the loader's statements, and a database that the
-// loader opens only then.
+// refusesFirst reports whether this is the one hit that the client rejects, in order to run the kind's loader once. A client replaces
+// one value of each kind, which shows the loader's statements, and a database that the loader opens only then.
 func (s *Source) refusesFirst() bool { return !s.HasQueries() && !s.hasRefusedOne.Swap(true) }
 
 // SharesLoads reports whether the readers of two loaders may get each other's results. A nil Source has no cached queries.
@@ -61,7 +61,7 @@ func (s *Source) SharesLoads(other *Source) bool {
 	return len(all.list()) < 2 || all.commonSession() != ""
 }
 
-// commonSession is empty unless all databases are known to have the same.
+// commonSession returns the session that all databases of the client are known to have, or "".
 func (d *databases) commonSession() string {
 	all := d.list()
 	if len(all) == 0 {

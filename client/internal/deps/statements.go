@@ -36,7 +36,7 @@ type ranStatements struct {
 	count   atomic.Int64
 }
 
-// learn returns false if a part is a real session.
+// learn remembers the digest of statements that a part names. It returns false if a part is a real session.
 func (s *ranStatements) learn(session string) bool {
 	_, digest, ok := strings.Cut(session, buildSeparator)
 	if ok {

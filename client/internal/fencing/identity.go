@@ -53,7 +53,7 @@ type confirmation struct {
 	at         time.Time
 }
 
-// confirmation returns nil unless there is one for the present sign.
+// confirmation returns the confirmation for the present sign, or nil.
 func (f *Fences) confirmation() *confirmation {
 	if known := f.ownership.confirmed.Load(); known != nil && known.sign == f.history.sign.Load() {
 		return known
@@ -145,7 +145,8 @@ func (f *Fences) identities(ctx context.Context) (known []identity, complete boo
 	return slices.DeleteFunc(list, func(id identity) bool { return id.own == "" }), !failed.Load()
 }
 
-// recentIdentities spares a new client its second questions.
+// recentIdentities returns the identities of the database. It reuses those of a recent answer, which spares a new client its second
+// questions.
 func (f *Fences) recentIdentities(ctx context.Context) []identity {
 	a := f.installed.last.Load()
 	if a != nil && len(a.identities) > 0 && time.Since(a.at) < checkEvery {

@@ -225,7 +225,8 @@ func (f *Fences) laterClusters(ctx context.Context, cluster string) []string {
 	return f.installed.later
 }
 
-// warnOfLaterClusters only warns, because one stray installation must not switch a cache off.
+// warnOfLaterClusters logs the clusters that were installed in the database after this one. It only warns, because one stray
+// installation must not switch a cache off.
 func (f *Fences) warnOfLaterClusters(cluster string, later []string) {
 	if slices.Equal(later, f.installed.later) {
 		return

@@ -19,7 +19,7 @@ type Lease struct {
 	Deadline time.Time
 }
 
-// Raise returns nil when the fence for a lease is committed. It gives up at the lease's deadline.
+// Raise raises the fence for a lease, and returns nil when that is committed. It gives up at the lease's deadline.
 func (f *Fences) Raise(ctx context.Context, lease Lease) error {
 	limit := time.Until(lease.Deadline)
 	err := f.raiseWithin(ctx, lease, limit, limit)
@@ -84,7 +84,7 @@ func (f *Fences) readInstead(ctx context.Context, key string, length time.Durati
 
 var wantsValue = protocol.Echo{Flags: []byte("vO")}
 
-// release leaves a lease alone whose time is over, because a node would take its token for an intent's.
+// release gives a lease back. It leaves a lease alone whose time is over, because a node would take its token for an intent's.
 func (f *Fences) release(ctx context.Context, lease Lease) {
 	request := routing.LeaseRelease(lease.Key, lease.Token)
 	if time.Now().Before(lease.Deadline) && !f.send(ctx, routing.ReadLane, request) && ctx.Err() != nil {

@@ -21,7 +21,8 @@ type sweeper interface {
 	FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error)
 }
 
-// sweeperOf returns nil unless a Fencer can sweep. One that embeds a sweeper and replaces only Fence must see each fence.
+// sweeperOf returns the Fencer as a sweeper. It returns nil unless a Fencer can sweep. One that embeds a sweeper and replaces only
+// Fence must see each fence.
 func sweeperOf(f Fencer) sweeper {
 	s, ok := f.(sweeper)
 	if !ok {

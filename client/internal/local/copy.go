@@ -76,7 +76,8 @@ func (m *Memory) holds(c *Copy, now claims.Instant) bool {
 	return announced != nil && announced.Holds(now)
 }
 
-// holdsSoon leaves nearly all of the caller's time for a read from the nodes.
+// holdsSoon waits briefly for the renewal of a copy's claims, and reports whether they hold then. It leaves nearly all of the caller's
+// time for a read from the nodes.
 func (m *Memory) holdsSoon(ctx context.Context, c *Copy, now claims.Instant) bool {
 	needed := c.claims
 	if slices.ContainsFunc(needed, func(c claims.Claim) bool { return c.Lost(now) }) {

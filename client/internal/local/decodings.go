@@ -13,7 +13,7 @@ type Decodings struct {
 	seed   maphash.Seed
 }
 
-// NewDecodings returns nil if there is no room.
+// NewDecodings returns a memory for decoded values, of some bytes. It returns nil if there is no room.
 func NewDecodings(bytes int) *Decodings {
 	if bytes <= 0 {
 		return nil

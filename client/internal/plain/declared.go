@@ -31,13 +31,14 @@ func (s Sender) AdmitWrite(ctx context.Context, key string) error {
 		"or call MayLose if that does no harm", ErrNotDurable, shellWord(prefix))
 }
 
-// accepts goes by the last map. A cache for tests, or one without a data directory, can keep nothing anyway.
+// accepts reports whether a store may write a key, according to the last map. A cache for tests, or one without a data directory, can
+// keep nothing anyway.
 func (t *Transport) accepts(key string) bool {
 	m := t.Router.LastMap()
 	return m != nil && (m.Ephemeral || strings.HasPrefix(m.Cluster, reserved.TestCluster) || t.Router.IsDurable([]byte(key)))
 }
 
-// awaitMap returns nil once the client has a recent map with all durable prefixes. It goes on through a takeover.
+// awaitMap waits until the client has a recent map with all durable prefixes. It goes on through a takeover.
 func (t *Transport) awaitMap(ctx context.Context, key string) error {
 	began := time.Now()
 	for pauses := (routing.Backoff{}); ; {

@@ -41,7 +41,7 @@ func (rt *Router) ConnectAll(ctx context.Context, copies bool, lanes ...Lane) er
 	return nil
 }
 
-// TryAddrs returns an error for each configured address that does not reply over a new connection.
+// TryAddrs tests each configured address. It returns an error for each configured address that does not reply over a new connection.
 func (rt *Router) TryAddrs(ctx context.Context) error {
 	errs := make([]error, len(rt.config.Addrs))
 	var all sync.WaitGroup

@@ -36,7 +36,8 @@ func (rt *Router) AwaitFills(ctx context.Context, keys ...string) {
 	}
 }
 
-// awaitStep leaves the caller time for the database if a node hangs.
+// awaitStep waits until step is closed, and reports whether that was in time. It leaves the caller time for the database if a node
+// hangs.
 func (rt *Router) awaitStep(ctx context.Context, step <-chan struct{}) bool {
 	ctx, spent := Spend(ctx)
 	defer spent()

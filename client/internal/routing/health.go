@@ -55,7 +55,7 @@ func (h *health) hangs() bool {
 	return h.replied.Load() && (h.is(stateSilent) || h.inTrouble() && h.late.Load())
 }
 
-// trouble is 0 for a node that is not in trouble, and else higher the worse it is.
+// trouble rates the trouble of a node: 0 for none, and higher the worse it is.
 func (h *health) trouble() int32 { return max(h.state.Load()-stateReplying, 0) }
 
 // heard records that a node has replied, which ends its outage.

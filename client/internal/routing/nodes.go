@@ -51,12 +51,13 @@ func (n *node) load() int {
 	return n.shared.Load() + n.writes.Load() + n.stores.Load() + n.parked.Load() + n.mailbox.Load() + n.detours.load()
 }
 
-// silentFor leaves out the pools whose replies may wait by right.
+// silentFor returns for how long the node has owed a reply. It leaves out the pools whose replies may wait by right.
 func (n *node) silentFor() time.Duration {
 	return max(n.shared.SilentFor(), n.writes.SilentFor(), n.stores.SilentFor())
 }
 
-// replaceConns leaves the holder's connection, which finds out by its own requests.
+// replaceConns replaces the connections to the node by new ones. It leaves the holder's connection, which finds out by its own
+// requests.
 func (n *node) replaceConns() {
 	for _, p := range []*conn.Pool{n.shared, n.writes, n.stores, n.parked, n.mailbox} {
 		p.Replace()

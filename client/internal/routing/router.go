@@ -88,7 +88,7 @@ type Router struct {
 	moved, maps atomic.Uint64
 }
 
-// New does not connect.
+// New returns a Router. It does not connect.
 func New(o Config) *Router {
 	rt := &Router{config: o}
 	rt.refresher.wake = make(chan struct{}, 1)

@@ -20,7 +20,8 @@ func (s *Scope) CleanUp(step func()) {
 	}()
 }
 
-// AwaitCleanup also comes before a loader's next transaction and a nested loader, so that they need no second connection.
+// AwaitCleanup waits until the scope's last transaction has given its connection back. It also runs before a loader's next transaction
+// and a nested loader, so that they need no second connection.
 func (s *Scope) AwaitCleanup() {
 	if s == nil || s.cleanup == nil {
 		return

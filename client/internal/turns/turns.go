@@ -231,7 +231,7 @@ func (t *Turn) NoteCommit() {
 	}
 }
 
-// End may be called more than once, and for a nil Turn.
+// End gives the turn up. It may be called more than once, and for a nil Turn.
 func (t *Turn) End() {
 	if t != nil {
 		t.expiry.Stop()

@@ -68,7 +68,7 @@ func memberOf(object map[string]any, name string) (any, bool) {
 	return nil, false
 }
 
-// hasData is false for what a Go value has if nobody has set it.
+// hasData reports whether a JSON value differs from what a Go value has if nobody has set it.
 func hasData(value any) bool {
 	switch value := value.(type) {
 	case []any:

@@ -52,7 +52,8 @@ func MayCycle(t reflect.Type) bool {
 	return known.(bool)
 }
 
-// isOpen is true for the types on the way to t, and false for those that are done.
+// isOpen reports whether a value of type t can refer to itself. isOpen is true for the types on the way to t, and false for those that
+// are done.
 func mayCycle(t reflect.Type, isOpen map[reflect.Type]bool) bool {
 	if open, known := isOpen[t]; known {
 		return open

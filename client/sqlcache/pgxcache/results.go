@@ -95,7 +95,7 @@ func (h *hitFeed) CommandTag() pgconn.CommandTag {
 	return pgconn.NewCommandTag("SELECT " + strconv.Itoa(h.hit.Len()))
 }
 
-// TypeMap leaves the map to the program, which may keep or change it.
+// TypeMap returns the map of types that decodes the hit. It leaves the map to the program, which may keep or change it.
 func (h *hitFeed) TypeMap() *pgtype.Map {
 	h.isTypeMapPooled = false
 	if h.types == nil {

@@ -126,7 +126,8 @@ func schedule_H10d_EveryIsolationLevelSeesFence(t *testing.T, s *source) {
 	})
 }
 
-// writesBehindAFence returns false if W2 was faster than the recoverer.
+// writesBehindAFence tests that a writer which arrives behind a waiting fence is rejected. It returns false if W2 was faster than the
+// recoverer.
 func (s *source) writesBehindAFence(t *testing.T, f Fence, token uint64, pause time.Duration) bool {
 	w1 := s.write(t, s.Fence, token, 1)
 	fenced, w2 := make(chan error, 1), make(chan error, 1)

@@ -123,7 +123,7 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 	return nil
 }
 
-// Installed returns nil if the cluster may be used, as sqlfence.Fence.Installed does.
+// Installed checks the fence of a cluster, as sqlfence.Fence.Installed does.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
 	err := f.snapshot(ctx, func(tx *readTx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
 	if errors.Is(err, rules.ErrNotInstalled) {
@@ -326,7 +326,7 @@ func (f *Fence) change(ctx context.Context, fn func(session) error) error {
 	return pgsql.GivenUp(tx.Commit(ctx), ctx.Err())
 }
 
-// rollback has its own timeout, because an open transaction blocks every fence of its shards. If it
+// rollback rolls a transaction back. It has its own timeout, because an open transaction blocks every fence of its shards. If it
 // fails, pgx closes the connection, which also rolls back.
 func rollback(tx interface{ Rollback(context.Context) error }) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

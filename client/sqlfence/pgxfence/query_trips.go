@@ -152,7 +152,7 @@ func (f *Fence) tripToReplica(deadline time.Time, log *slog.Logger) groups.Trip[
 
 var errLeftOpen = errors.New("sqlfence: closed a connection of the pool, because a transaction was left open on it")
 
-// tripToPrimary has the guards of pgsql.BeginQuery.
+// tripToPrimary runs a group of loads on the primary in one round trip, with the guards of pgsql.BeginQuery.
 func (f *Fence) tripToPrimary(ctx context.Context, closeGroup func() []load) (results []loaded, err error) {
 	err = f.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
 		conn, err := f.pool.Acquire(ctx)

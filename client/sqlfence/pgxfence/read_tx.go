@@ -40,7 +40,8 @@ func (t *readTx) LargeObjects() pgx.LargeObjects {
 
 func (t *readTx) Rollback(ctx context.Context) error { return t.Commit(ctx) }
 
-// Commit needs a round trip only if the connection has no closed pgx.Tx yet, or if something refers to this one.
+// Commit ends the loader's transaction. It needs a round trip only if the connection has no closed pgx.Tx yet, or if something refers
+// to this one.
 func (t *readTx) Commit(ctx context.Context) error {
 	if !t.reusable {
 		return t.Tx.Commit(ctx)

@@ -27,7 +27,7 @@ func NewCatalog(c *client.Client, pool *pgxpool.Pool) (*Catalog, error) {
 	return &Catalog{pool: cached, queries: pgxqueries.New(cached)}, nil
 }
 
-// Close leaves the bare pool open.
+// Close closes the connector's own connections. It leaves the bare pool open.
 func (s *Catalog) Close() { s.pool.Close() }
 
 // Price comes from the cache until the product's row changes.

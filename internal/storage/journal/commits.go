@@ -43,7 +43,7 @@ func newBatch(db *pebble.DB, commit uint64) *pebble.Batch {
 	return batch
 }
 
-// parseNumber returns 0 for anything but the number of a commit.
+// parseNumber decodes the number of a commit, and returns 0 for anything else.
 func parseNumber(b []byte) uint64 {
 	if len(b) != 8 {
 		return 0
@@ -76,7 +76,8 @@ func (c confirmation) line() string {
 	return fmt.Sprintf("%s %016x\n", text, xxhash.Sum64String(text))
 }
 
-// readConfirmation returns the zero confirmation if the file is missing or damaged, as it may be after a power failure.
+// readConfirmation reads the file with the last confirmed commit. It returns the zero confirmation if the file is missing or damaged,
+// as it may be after a power failure.
 func (c *Config) readConfirmation() (confirmation, error) {
 	text, err := c.readFile(c.path(ConfirmedName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -90,7 +90,8 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 // lossShownFor is how long a loss stays a finding.
 const lossShownFor = time.Hour
 
-// durableLoss goes by the node that knows the most, because one that has just joined may know nothing.
+// durableLoss reports a recent loss of durable values. It goes by the node that knows the most, because one that has just joined may
+// know nothing.
 func durableLoss(o *api.Overview) findings {
 	var loss api.DurableLoss
 	for _, m := range reporting(o) {

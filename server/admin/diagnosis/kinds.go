@@ -125,7 +125,8 @@ func twoReleases(o *api.Overview) []string {
 		"Programs that differ for good save some loads with kinds of their own."}
 }
 
-// whySeldom returns no problem for the causes that other checks have, and for those that are normal with the connector.
+// whySeldom returns the finding for a kind that seldom hits. It returns no problem for the causes that other checks have, and for
+// those that are normal with the connector.
 func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 	explained := found(o, "evictions", "uncached", "flushed-rule", "follower") || len(lostValues(o, time.Minute)) > 0
 	switch cause, source := MainCause(k); {

@@ -19,7 +19,7 @@ const (
 	longStallUS     = 50_000
 )
 
-// shortestRoundTrip returns 0 if no link matches.
+// shortestRoundTrip returns the shortest round trip among the links that match. It returns 0 if no link matches.
 func shortestRoundTrip(o *api.Overview, match func(from, to string) bool) (us int64) {
 	for _, m := range reporting(o) {
 		for _, l := range m.Report.Links {
@@ -171,7 +171,7 @@ func seenByOthers(o *api.Overview, m *api.Member) bool {
 	return broken && whole
 }
 
-// link returns the zero value if nothing was measured.
+// link returns what one member has measured of its link to another. It returns the zero value if nothing was measured.
 func link(from, to *api.Member) api.Link {
 	if from.Report != nil {
 		for _, l := range from.Report.Links {

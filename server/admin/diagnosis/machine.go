@@ -146,7 +146,7 @@ func diskTier(_ *api.Overview, m *api.Member) findings {
 	return findings{f}
 }
 
-// certificates has one finding for each certificate, however many nodes share it.
+// certificates reports the certificates that expire soon. It makes one finding for each, however many nodes share it.
 func certificates(o *api.Overview) (all findings) {
 	for _, m := range reporting(o) {
 		for _, c := range m.Report.Certificates {

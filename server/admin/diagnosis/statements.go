@@ -92,7 +92,7 @@ func Notes(o *api.Overview) (all []string) {
 	return slices.Concat(all, twoReleases(o), durableNotes(o), harmlessDoubts(o))
 }
 
-// sentence leaves the case of a name such as public.book.
+// sentence gives a text a capital and a full stop. It leaves the case of a name such as public.book.
 func sentence(text string) string {
 	if word, _, _ := strings.Cut(text, " "); word != "" && word[0] < utf8.RuneSelf && !strings.Contains(word, ".") {
 		text = strings.ToUpper(text[:1]) + text[1:]

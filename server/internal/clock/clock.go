@@ -37,7 +37,7 @@ type Reading struct {
 	Session shard.Session // live at that time; 0 for none, or if Clock.Read made the reading
 }
 
-// Read does not check the session; commands use Session.Read.
+// Read reads the clock. It does not check the session; commands use Session.Read.
 func (c *Clock) Read() Reading { return c.reading(time.Now()) }
 
 func (c *Clock) reading(t time.Time) Reading {

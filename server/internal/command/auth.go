@@ -151,7 +151,7 @@ func (e *executor) logIn(buf []byte) (used int, state transport.State) {
 	return used, transport.ReadMore
 }
 
-// beginLogin returns false if the connection must pause for the result.
+// beginLogin checks a login, in the background if that is slow. It returns false if the connection must pause for the result.
 func (e *executor) beginLogin(attempt access.Attempt) bool {
 	node := e.node
 	if user := node.Users.Recognize(attempt); user != nil {

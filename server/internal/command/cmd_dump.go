@@ -22,7 +22,7 @@ type dump struct {
 	epoch int64 // Unix time minus the time of the server's clock, in nanoseconds
 }
 
-// lruCrawler returns false if more replies follow.
+// lruCrawler executes the command lru_crawler. It returns false if more replies follow.
 func (e *executor) lruCrawler(req *protocol.Request) bool {
 	if len(req.Args) == 2 && !e.node.noCrawler.Load() {
 		switch what := req.Args[0]; {

@@ -126,7 +126,7 @@ func (k *openKeys) begin() {
 	}
 }
 
-// bitsOf leaves out the low bits of the hash, which select the shard.
+// bitsOf returns the bits that stand for a key in the filter. It leaves out the low bits of the hash, which select the shard.
 func (k *openKeys) bitsOf(hash uint64) (word *uint64, mask uint64) {
 	return &k.bits[hash>>57], 1<<(hash>>51&63) | 1<<(hash>>45&63)
 }

@@ -35,8 +35,9 @@ type attempt struct {
 	sent   int64
 }
 
-// attemptOf leaves out the requests that depend on the value: add, arithmetic, and those that compare a version. Their
-// failure does not make the value old, and it may be a counter or another client's lock.
+// attemptOf describes the removal that a failed request leaves owing. It leaves out the requests that depend on the value: add,
+// arithmetic, and those that compare a version. Their failure does not make the value old, and it may be a counter or another client's
+// lock.
 func (c *Conn) attemptOf(req *protocol.Request) attempt {
 	past := func(exptime int64) bool { return exptime != 0 && c.at.Expiry(exptime) <= c.at.Now }
 	a := attempt{target: Key, kind: stats.FailedDelete, sent: c.at.Now}

@@ -56,7 +56,7 @@ func (t *Table) sweepSoon() {
 	}
 }
 
-// sweepAll also gives back the memory that the table no longer needs.
+// sweepAll removes the silent holders and their entries. It also gives back the memory that the table no longer needs.
 func (t *Table) sweepAll() {
 	t.mu.Lock()
 	t.removeSilentSince(t.config.Clock() - idleLife)

@@ -38,7 +38,7 @@ type kindsOfStep struct {
 	byPrefix map[string]*api.Kind
 }
 
-// Add returns false if a report is malformed. It drops one for which there is no room.
+// Add adds a client's report on one kind. It returns false if a report is malformed. It drops one for which there is no room.
 func (k *Kinds) Add(now int64, prefix, report []byte) bool {
 	more, ok := parseUsage(prefix, report)
 	if !ok {
@@ -62,7 +62,7 @@ func (k *Kinds) Add(now int64, prefix, report []byte) bool {
 	return true
 }
 
-// LastMinute leaves out the kinds with the least load time, if there are many.
+// LastMinute returns the sums of the last minute for each kind. It leaves out the kinds with the least load time, if there are many.
 func (k *Kinds) LastMinute(now int64) (all []api.Kind) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -33,7 +33,7 @@ func (b borrowed) Query(ctx context.Context, text string, args, into []any, each
 // cleanupTimeout limits a statement for which no caller has given a context.
 const cleanupTimeout = time.Second
 
-// Discard leaves the program its connection if it can.
+// Discard ends the transaction on a borrowed connection. It leaves the program its connection if it can.
 func (b borrowed) Discard() {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()

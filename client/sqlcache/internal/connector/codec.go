@@ -34,7 +34,7 @@ var scanTypes = []reflect.Type{
 	reflect.TypeFor[int16](), reflect.TypeFor[int32](), reflect.TypeFor[int64](), reflect.TypeFor[float32](), reflect.TypeFor[float64](),
 }
 
-// encode returns false for a result that would not come back exactly.
+// encode turns the columns and rows of a result into a cached value. It returns false for a result that would not come back exactly.
 func encode(all columns, rows [][]driver.Value) (_ []byte, ok bool) {
 	var w writer
 	w.number(int64(len(all)))
@@ -154,7 +154,7 @@ func (w *writer) time(t time.Time) {
 
 var locations sync.Map // by name. Loading one reads a file
 
-// location returns nil if there is none.
+// location returns the time zone with a name, or nil if there is none.
 func location(name string) *time.Location {
 	if known, ok := locations.Load(name); ok {
 		return known.(*time.Location)

@@ -22,7 +22,7 @@ func Eventual(ctx context.Context) context.Context {
 
 func isEventual(ctx context.Context) bool { return ctx.Value(eventualKey{}) != nil }
 
-// effectsOf may wait for the catalog.
+// effectsOf returns what a statement may change or lock. It may wait for the catalog.
 func (c *Conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
 	switch {
 	case s.Fetches && c.pending&sqldeps.Locks != 0: // a cursor locks its rows only now
@@ -55,7 +55,7 @@ func (c *Conn) beforeUse(ctx context.Context) {
 	}
 }
 
-// beforeStatement also prepares the barrier of a statement that will commit a write.
+// beforeStatement prepares the connection for a statement, and the barrier if that statement will commit a write.
 func (c *Conn) beforeStatement(ctx context.Context, s *statement) {
 	c.beforeUse(ctx)
 	c.expectBarrier(ctx, s)

@@ -91,7 +91,8 @@ func (c *Conn) callsOnlyBuiltIns(ctx context.Context, s *statement) bool {
 	return answer.only
 }
 
-// await returns nil if they are not known in time. The statement then counts as a write, which would wait about as long.
+// await waits for the effects of the database's functions. It returns nil if they are not known in time. The statement then counts as
+// a write, which would wait about as long.
 func (f *functions) await(ctx context.Context) sqldeps.Functions {
 	if !f.tracked.CatchUp(ctx, track.Within(ctx, f.patience)) {
 		return nil

@@ -47,7 +47,8 @@ type keyHasher struct {
 
 var keyHashers = sync.Pool{New: func() any { return &keyHasher{Hash: sha256.New()} }}
 
-// keyOf returns false if an argument cannot be spelled exactly. No marker has such a key, because the name of a kind has no dot.
+// keyOf returns the cache key of a statement with its arguments. It returns false if an argument cannot be spelled exactly. No marker
+// has such a key, because the name of a kind has no dot.
 func keyOf(s *statement, scope keyScope, args []driver.NamedValue) (key string, ok bool) {
 	h := keyHashers.Get().(*keyHasher)
 	defer keyHashers.Put(h)

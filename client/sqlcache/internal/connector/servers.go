@@ -66,7 +66,8 @@ func (c *Conn) identify(ctx context.Context) error {
 	return nil
 }
 
-// askForServer may also read the session, so that a hit on a new connection needs no further question.
+// askForServer asks the connection which server it leads to. It may also read the session, so that a hit on a new connection needs no
+// further question.
 func (c *Conn) askForServer(ctx context.Context, withSession bool) (string, error) {
 	var name sql.NullString
 	list := sqldeps.Server

@@ -100,7 +100,8 @@ func (all *returnedConns) add(c *Conn, closed <-chan struct{}) {
 	all.agreed.Store(agreed)
 }
 
-// standIn returns nil if a query needs a real connection. An old session serves only while no connection is free to renew it.
+// standIn returns a Conn that can serve hits without a connection of the pool. It returns nil if a query needs a real connection. An
+// old session serves only while no connection is free to renew it.
 func (k *Connector) standIn(lender Lender) *Conn {
 	r := k.returned.agreed.Load()
 	if r == nil || r.isClosed() || !r.standIn.Portable {

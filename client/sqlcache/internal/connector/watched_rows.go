@@ -112,7 +112,8 @@ func (r *watchedRows) advanced(err error) error {
 	return r.note(err)
 }
 
-// Close also returns an error that Next has not reached, as the drivers do.
+// Close closes the rows, and waits for the barrier of their statement. It also returns an error that Next has not reached, as the
+// drivers do.
 func (r *watchedRows) Close() error {
 	defer r.await()
 	if r.inner == nil {

@@ -41,7 +41,7 @@ func (b backend) Query(ctx context.Context, text string, args, into []any, each 
 	return readRows(rows, into, each)
 }
 
-// QueryOnce also notes how the driver's rows are scanned.
+// QueryOnce runs a query without preparing it, and scans its row. It also notes how the driver's rows are scanned.
 func (b backend) QueryOnce(ctx context.Context, text string, into []any) error {
 	rows, err := b.Send(ctx, text, b.conn.unprepared())
 	if err != nil {

@@ -55,7 +55,7 @@ func newJobs[T any](bytes int, size func(T) int) *jobs[T] {
 	})}
 }
 
-// known returns the zero value unless a job has succeeded.
+// known returns the result of a job that has succeeded, and otherwise the zero value.
 func (all *jobs[T]) known(key string) T {
 	r, _ := all.results.Get(key)
 	return r.value

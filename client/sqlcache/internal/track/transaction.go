@@ -27,7 +27,7 @@ var errReplica = unfollowed("the pool leads to a replica, whose rows may be olde
 // ownSettings are for the client's own queries. They give way to locks, so only the program's statement waits for a migration.
 const ownSettings = "; " + sqldeps.NoJIT + "; SET LOCAL lock_timeout = '20ms'"
 
-// begin also runs further statements, and returns the number of rows that the last one has selected.
+// begin begins a transaction, and runs further statements in it. It returns the number of rows that the last one has selected.
 func (pool Pool) begin(ctx context.Context, further string) (_ transaction, rows int64, _ error) {
 	for lost := 0; ; lost++ {
 		conn, err := pool(ctx)

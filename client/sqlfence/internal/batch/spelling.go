@@ -13,7 +13,7 @@ import (
 
 var uuidText = regexp.MustCompile(`^\{?[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}\}?$`)
 
-// hasOneSpelling is true for integers and UUIDs, whose spellings fold knows.
+// hasOneSpelling reports whether an id is an integer or a UUID, whose spellings fold knows.
 func hasOneSpelling(id any) bool {
 	value := reflect.ValueOf(id)
 	if value.CanInt() || value.CanUint() || value.Kind() == reflect.Array && value.Type().Elem().Kind() == reflect.Uint8 {

@@ -49,7 +49,7 @@ var (
 	errUnnamed = errors.New("a db tag is out of place, and several columns name no field; give each an AS with its field's tag or name")
 )
 
-// assign has the rules that the comment of sqlfence.RowTo states.
+// assign chooses the field for each column, by the rules that the comment of sqlfence.RowTo states.
 func assign(columns []string, fields []Field) ([]Field, error) {
 	byTag := func(f Field, c int) bool { return f.tag == columns[c] }
 	byTagInAnyCase := func(f Field, c int) bool { return strings.EqualFold(f.tag, columns[c]) }

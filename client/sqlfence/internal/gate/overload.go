@@ -48,7 +48,8 @@ func (o *overload) prolong() {
 	}
 }
 
-// passesOver spares shared trips, because new loads keep joining them.
+// passesOver reports whether a load has waited too long to be begun during an overload. It spares shared trips, because new loads keep
+// joining them.
 func (o *overload) passesOver(p *place) bool {
 	return p.isOwn && time.Now().Before(o.until) && time.Since(p.came) > o.maxWait
 }

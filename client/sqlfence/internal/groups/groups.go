@@ -164,7 +164,8 @@ func (q *Queue[K, V]) awaitTurn(ctx context.Context, g *group[K, V]) (release fu
 	return func() {}, true
 }
 
-// join returns nil if the load must run alone. So does the first one, which measures the statement.
+// join adds a load to a group that shares a round trip. It returns nil if the load must run alone. So does the first one, which
+// measures the statement.
 func (q *Queue[K, V]) join(ctx context.Context, s *Statement, id K, trip Trip[K, V]) (_ *group[K, V], index int) {
 	deadline, _ := ctx.Deadline()
 	q.mu.Lock()
@@ -200,7 +201,8 @@ func (q *Queue[K, V]) begin(only *Statement, trip Trip[K, V]) *group[K, V] {
 	return g
 }
 
-// takesMore is false for a group that the gate passes over, because all its loads have waited for half of their time.
+// takesMore reports whether another load may join the group. None may if the gate passes the group over, because all its loads have
+// waited for half of their time.
 func (g *group[K, V]) takesMore() bool {
 	return g.closedAt.IsZero() && g.waiting > 0 && g.filled < 1 && (g.deadline.IsZero() || time.Now().Before(g.halfway))
 }

@@ -59,7 +59,7 @@ type knownHistory struct {
 	isSame string // that statement
 }
 
-// Sign returns 0 if the server does not tell, or if the role may not ask.
+// Sign returns the number that identifies the server's history. It returns 0 if the server does not tell, or if the role may not ask.
 func (h *History) Sign(ctx context.Context) (uint64, error) {
 	if last := h.last.Load(); last != nil {
 		if rows, err := h.Exec(ctx, last.isSame); err == nil && rows == 1 {
@@ -78,7 +78,7 @@ func (h *History) Sign(ctx context.Context) (uint64, error) {
 	return found.sign, nil
 }
 
-// find returns nil if the server has no sign.
+// find asks the server for its history. It returns nil if the server has no sign.
 func (h *History) find(ctx context.Context, run Session) (*knownHistory, error) {
 	table := fmt.Sprintf(tableHistory, text(h.Schema.Table()))
 	found, err := run.Query(ctx, "SELECT ("+kindOfServer+"), EXISTS ("+table+")::text")

@@ -284,7 +284,7 @@ func allSettings(yield func(*setting) bool) {
 	}
 }
 
-// settingByName returns nil for an unknown name.
+// settingByName returns the setting with a name, or nil.
 func settingByName(name string) *setting {
 	for s := range allSettings {
 		if s.name == name {

@@ -122,7 +122,7 @@ func addresses(field func(*Config) *[]string) setter {
 	}
 }
 
-// optional also accepts an empty value.
+// optional returns a setter of some kind that also accepts an empty value.
 func optional(kind func(func(*Config) *string) setter, field func(*Config) *string) setter {
 	set := kind(field)
 	return func(c *Config, s string) error {
@@ -134,7 +134,7 @@ func optional(kind func(func(*Config) *string) setter, field func(*Config) *stri
 	}
 }
 
-// orNone also accepts server.NoPort. An empty value means the same.
+// orNone returns a setter of some kind that also accepts server.NoPort. An empty value means the same.
 func orNone(kind func(func(*Config) *string) setter, field func(*Config) *string) setter {
 	set := kind(field)
 	return func(c *Config, s string) error {
@@ -146,7 +146,7 @@ func orNone(kind func(func(*Config) *string) setter, field func(*Config) *string
 	}
 }
 
-// orZero also accepts a duration of 0, which means never and is below the minimum.
+// orZero returns a setter that also accepts a duration of 0, which means never and is below the minimum.
 func orZero(set setter) setter {
 	return func(c *Config, s string) error {
 		err := set(c, s)
@@ -302,7 +302,7 @@ func bytesOrZero(field func(*Config) *int64, least, most int64) setter {
 	}
 }
 
-// orAuto also accepts auto, for which the node chooses the value.
+// orAuto returns a setter that also accepts auto, for which the node chooses the value.
 func orAuto(set setter) setter {
 	return func(c *Config, s string) error {
 		if strings.EqualFold(s, "auto") {

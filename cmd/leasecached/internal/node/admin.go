@@ -32,8 +32,8 @@ func adminOptions(c *config.Config, store *certs.Store) admin.Options {
 	return o
 }
 
-// profiles leaves out pprof.Cmdline, because a command line may have a join token. The daemon imports pprof, and not package
-// admin, because the import also adds routes to the default mux of every program that links it.
+// profiles serves Go's profiles. It leaves out pprof.Cmdline, because a command line may have a join token. The daemon imports pprof,
+// and not package admin, because the import also adds routes to the default mux of every program that links it.
 func profiles() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)

@@ -15,7 +15,8 @@ func (m *member) followUsers(current bool) {
 	m.srv.Users().Follow(users.Changes, users.Document, current)
 }
 
-// mayHaveUsers goes by the log on the disk, which the node applies only once it has a majority. m may be nil.
+// mayHaveUsers reports whether the cluster may have users, according to the log on the disk, which the node applies only once it has a
+// majority. m may be nil.
 func (m *member) mayHaveUsers() bool {
 	if m == nil {
 		return false

@@ -84,7 +84,7 @@ func within(least, most int, wrong string) func(*flags, string) string {
 	}
 }
 
-// percent also stores the value, because check adds up two of them.
+// percent returns the parser of an option that is a percentage. It also stores the value, because check adds up two of them.
 func percent(field func(*flags) *int, wrong string) func(*flags, string) string {
 	return func(s *flags, value string) string {
 		*field(s) = atoi(value)

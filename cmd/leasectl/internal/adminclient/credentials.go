@@ -46,7 +46,7 @@ func (c *Client) AddFlags(f *pflag.FlagSet) {
 
 func (c *credentials) usesTLS() bool { return c.tlsDir != "" || c.tlsCA != "" }
 
-// tlsConfig returns nil without TLS.
+// tlsConfig returns the TLS configuration of the global flags. It returns nil without TLS.
 func (c *credentials) tlsConfig() (*tls.Config, error) {
 	if !c.usesTLS() {
 		return nil, nil

@@ -113,7 +113,7 @@ type session struct {
 	wasAlone  bool              // the session before it has followed, and seen no other follower
 }
 
-// run never returns nil.
+// run follows the log over one connection, and returns the error that has ended it.
 func (s *session) run(ctx context.Context, end context.CancelCauseFunc) (err error) {
 	if s.stream, s.described, err = s.Database.Open(ctx, s.Follower, end); err != nil {
 		return err

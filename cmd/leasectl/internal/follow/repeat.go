@@ -12,7 +12,7 @@ type recent struct {
 // maxRecent is how many names each of the two may have. Beyond it, a flush stands in for them.
 const maxRecent = 1 << 16
 
-// KeepRecent must come before all changes, for RepeatRecent.
+// KeepRecent makes c remember its recent invalidations, for RepeatRecent. Call it before all changes.
 func (c *Changes) KeepRecent() { c.recent = new(recent) }
 
 // RepeatRecent says that commits around this place in the log may be invalidated before they are visible. The next two heartbeats repeat that.

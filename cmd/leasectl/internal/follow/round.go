@@ -21,7 +21,8 @@ type round struct {
 	err   error // valid once done is closed
 }
 
-// beginRound does not wait for the lease of a silent holder, because one key must not delay the others.
+// beginRound sends the invalidations of a batch in the background. It does not wait for the lease of a silent holder, because one key
+// must not delay the others.
 func (s *session) beginRound(ctx context.Context, b batch, running *sync.WaitGroup) *round {
 	r := &round{batch: b, names: b.size(), began: time.Now(), done: make(chan struct{})}
 	if len(b.keys)+len(b.tags)+len(b.prefixes) == 0 {

@@ -108,7 +108,8 @@ func spellDate(text []byte) [][]byte {
 	return [][]byte{text, slices.Concat(text, []byte("T00:00:00Z"))}
 }
 
-// spellInstant leaves infinity and the years before 1 as they are. A time.Time cannot name those.
+// spellInstant returns the spellings of a timestamp in a key. It leaves infinity and the years before 1 as they are. A time.Time
+// cannot name those.
 func spellInstant(text []byte) [][]byte {
 	if bytes.HasPrefix(text, []byte(zeroDate)) {
 		return [][]byte{text, []byte(zeroTime)}

@@ -38,7 +38,7 @@ type Column struct {
 	Type string // of the placeholder
 }
 
-// String has all that decides which keys a row invalidates. The cluster stores a hash of it, so it is a stored format.
+// String returns everything that decides which keys a row invalidates. The cluster stores a hash of it, so it is a stored format.
 func (s *Source) String() string {
 	text := fmt.Sprintf("%q %q %q", s.Rule.Key, s.Table, s.Tag)
 	for _, c := range s.Columns {
@@ -101,7 +101,7 @@ func (m *Mapping) touchesMarkers(prefix string) bool {
 	})
 }
 
-// isSpelledPlainly is false for a key that no program has, such as one that was pasted with an invisible space.
+// isSpelledPlainly reports whether a program could have a key. None has one that was pasted with an invisible space, for example.
 func isSpelledPlainly(key string) bool {
 	isInvisible := func(r rune) bool { // joiners belong to words, as in Persian
 		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) && !unicode.Is(unicode.Join_Control, r)
@@ -211,7 +211,7 @@ func (s Typed) appendKey(keys []string, row [][]byte, separators string) []strin
 // endOfTenant stands between a tenant and its tag. No text of PostgreSQL contains it.
 const endOfTenant = "\x00"
 
-// appendTag also appends the spelling of a program without typed caches, if that differs.
+// appendTag appends the tag that a row invalidates. It also appends the spelling of a program without typed caches, if that differs.
 func (s *Source) appendTag(tags []string, row [][]byte) []string {
 	both := []byte(s.literals[0])
 	for i, text := range row {

@@ -21,7 +21,7 @@ type Mismatch struct {
 	Database string `json:"database"`
 }
 
-// compare returns nil, nil if a value agrees with the result of its query. An error is a *skip.
+// compare compares a value with the result of its query, and returns nil, nil if they agree. An error is a *skip.
 func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 	switch {
 	case v.Err != nil:

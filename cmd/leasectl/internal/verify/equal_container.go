@@ -185,7 +185,7 @@ func (k jsonKeys) equalMultirange(cached any, c cell) verdict {
 	return v
 }
 
-// parseHstore returns nil if text is not an hstore of PostgreSQL.
+// parseHstore parses an hstore of PostgreSQL, and returns nil if text is none.
 func parseHstore(text string) map[string]any {
 	var pairs pgtype.Hstore
 	if pairs.Scan(text) != nil {

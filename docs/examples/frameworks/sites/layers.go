@@ -46,8 +46,8 @@ func (s Site) Logger() http.Handler {
 	})
 }
 
-// WithoutClickIDs goes around the router, so that all visitors of a campaign share a page. The page's key has both r.URL and
-// r.RequestURI. Scripts in the browser still see the whole address.
+// WithoutClickIDs removes click ids from the URL. Put it around the router, so that all visitors of a campaign share a page. The
+// page's key has both r.URL and r.RequestURI. Scripts in the browser still see the whole address.
 func WithoutClickIDs(next http.Handler) http.Handler {
 	isClickID := func(parameter string) bool {
 		name, _, _ := strings.Cut(parameter, "=")

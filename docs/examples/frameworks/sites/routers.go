@@ -51,7 +51,7 @@ func (s Site) Gin() http.Handler {
 	return router
 }
 
-// Echo has two engines, for the same reason as Gin.
+// Echo serves the cached page with echo. It uses two engines, for the same reason as Gin.
 func (s Site) Echo() http.Handler {
 	pages := echo.New()
 	pages.GET("/product/:id", func(c echo.Context) error {

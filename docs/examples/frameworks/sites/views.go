@@ -8,7 +8,7 @@ import (
 
 //go:generate go run github.com/a-h/templ/cmd/templ@v0.3.1118 generate -include-version=false
 
-// Templ needs no option. The call of http.Error keeps half a page out of the cache.
+// Templ serves a cached page that templ renders, which needs no option. The call of http.Error keeps half a page out of the cache.
 func (s Site) Templ() http.Handler {
 	return s.route(func(w http.ResponseWriter, r *http.Request) {
 		name, err := s.Names.Get(r.Context(), r.PathValue("id"))

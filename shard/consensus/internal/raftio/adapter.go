@@ -70,8 +70,7 @@ func New(o Options) *Adapter {
 // see the error: it waits while the write is retried.
 func (a *Adapter) DiskError() error { return a.writes.err() }
 
-// Committed must be called after the FSM has applied an entry, so that followers learn of the
-// commit without delay.
+// Committed tells the followers of a commit without delay. Call it after the FSM has applied an entry.
 func (a *Adapter) Committed() { a.beats.committed() }
 
 // Connect makes the transport, which begins to accept streams. The caller must call Disconnect.

@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// allocate needs Linux.
+// allocate would reserve disk space for a file, which needs Linux.
 func allocate(*os.File, int64) (int64, error) { return 0, errors.ErrUnsupported }

@@ -35,7 +35,7 @@ func (a *Adapter) Bootstrap(d *Disk) error {
 	return err
 }
 
-// storedNumber returns 0 for a key that was never stored.
+// storedNumber reads a number from Raft's stable store. It returns 0 for a key that was never stored.
 func storedNumber(store raft.StableStore, key []byte) (uint64, error) {
 	n, err := store.GetUint64(key)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {

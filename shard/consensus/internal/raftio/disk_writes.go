@@ -54,8 +54,8 @@ func (d *diskWrites) err() error {
 	return nil
 }
 
-// do returns nil, or an error if the node ended first. Time is counted in steps, because a process that
-// was paused has not waited for its disk.
+// do runs a write, and repeats it until it succeeds. It returns an error only if the node ends first. Time is counted in steps,
+// because a process that was paused has not waited for its disk.
 func (d *diskWrites) do(write func() error) error {
 	if d.abandoned.Load() {
 		return errEnding

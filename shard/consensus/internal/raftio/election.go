@@ -103,8 +103,8 @@ func (a *Adapter) endExtension() {
 	}
 }
 
-// setElectionTimeout also restarts the timer of a candidate, and makes a follower look for its leader at once. Raft has no call for that, but
-// does both when its heartbeat timeout gets shorter.
+// setElectionTimeout sets Raft's election timeout. It also restarts the timer of a candidate, and makes a follower look for its leader
+// at once. Raft has no call for that, but does both when its heartbeat timeout gets shorter.
 func (a *Adapter) setElectionTimeout(to time.Duration) {
 	r := a.raft.Load()
 	wanted := r.ReloadableConfig()

@@ -83,8 +83,8 @@ func inspectFile(path string) (used bool, err error) {
 	return raft.HasExistingState(log, store, raft.NewInmemSnapshotStore())
 }
 
-// countKeys also checks the order of the keys, in the leaves and in the branches that lead to them. bbolt does not show a
-// branch's first key or a page's length, so a change of just those bytes still makes OpenDisk panic.
+// countKeys counts the keys of a bbolt file. It also checks the order of the keys, in the leaves and in the branches that lead to
+// them. bbolt does not show a branch's first key or a page's length, so a change of just those bytes still makes OpenDisk panic.
 func countKeys(path string, size int64, options *bbolt.Options) (keys int, err error) {
 	db, err := bbolt.Open(path, 0, options)
 	if err != nil {

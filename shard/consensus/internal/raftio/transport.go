@@ -101,8 +101,8 @@ func (t orderedTransport) deliver(r *raft.Raft, ended <-chan struct{}) {
 	}
 }
 
-// skipApplied spares raft the comparison of entries that this node has applied. Every leader that raft accepts has
-// the same ones. Raft looks for them in the log alone:
+// skipApplied removes the entries that this node has applied from a request, which spares raft their comparison. Every leader that
+// raft accepts has the same ones. Raft looks for them in the log alone:
 //
 //	1 n2 has a snapshot of 121, and after it 122 to 124, which were never agreed on. 2 A new leader sends its own
 //	  122, which follows 121. 3 Raft does not find 121 in the log, and rejects the entry. 4 The leader tries older

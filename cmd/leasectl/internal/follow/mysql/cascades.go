@@ -72,7 +72,7 @@ func foreignKeys(child tableName, definition string) (keys []foreignKey) {
 
 func (k *foreignKey) has(action string) bool { return strings.Contains(k.actions, action) }
 
-// place returns -1 if a column of the child is not in the key.
+// place returns the position of a column of the child in the key, or -1.
 func (k *foreignKey) place(column string) int {
 	return slices.IndexFunc(k.columns, func(name string) bool { return strings.EqualFold(name, column) })
 }

@@ -182,7 +182,8 @@ func (c *catalog) addSource(s *mapping.Source, t *table, columns []map[string]st
 	return typed, nil
 }
 
-// cureCollation does not advise a binary collation, because the server refuses to change one under a foreign key.
+// cureCollation returns the advice for a key column whose collation gives a row several spellings. It does not advise a binary
+// collation, because the server refuses to change one under a foreign key.
 func cureCollation(row map[string]string) string {
 	const normalize = "add normalized = true to the rule if the program names each value in lower case"
 	if columnOf(row, mapping.Column{Type: "uuid"}).typ == "" {

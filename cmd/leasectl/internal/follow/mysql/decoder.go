@@ -191,7 +191,8 @@ func (d *decoder) flushSome(reason, cure string, prefixes []string) {
 	}
 }
 
-// once returns "" for a reason that was logged in the last ten seconds. Some servers log statements all the time.
+// once returns a reason that is to be logged, or "" if it was logged in the last ten seconds. Some servers log statements all the
+// time.
 func (d *decoder) once(reason string) string {
 	if time.Since(d.logged[reason]) < 10*time.Second {
 		return ""
@@ -257,7 +258,7 @@ func (d *decoder) heartbeat(e *replication.RowsEvent) {
 	}
 }
 
-// verbOf returns "" for an unknown kind of change.
+// verbOf returns INSERT, UPDATE or DELETE for an event, or "" for an unknown kind of change.
 func verbOf(kind replication.EventType, e *replication.RowsEvent) string {
 	switch {
 	case e.Type() == replication.EnumRowsEventTypeInsert:

@@ -27,7 +27,7 @@ const (
 // namespace returns a literal that needs no escapes.
 func (d *Database) namespace() string { return fmt.Sprintf("X'%x'", d.Namespace) }
 
-// identity returns "" if the namespace is not installed.
+// identity returns the random name that the installation of the namespace has stored. It returns "" if the namespace is not installed.
 func (d *Database) identity(ctx context.Context, c *conn) (id string, err error) {
 	err = c.QueryRowContext(ctx, "SELECT nonce FROM "+heartbeatTable+" WHERE slot = 0 AND namespace = "+d.namespace()).Scan(&id)
 	if errors.Is(err, sql.ErrNoRows) || hasCode(err, codeNoTable) {
@@ -73,7 +73,8 @@ func (d *Database) plan(ctx context.Context, fill func(context.Context, *conn, *
 	return p, nil
 }
 
-// execute cannot use a transaction, because DDL commits. So it first lets the server check the rights for the rows.
+// execute runs the statements of an installation. It cannot use a transaction, because DDL commits. So it first lets the server check
+// the rights for the rows.
 func (d *Database) execute(ctx context.Context, c *conn, statements []string) error {
 	checks := slices.DeleteFunc(slices.Clone(statements), func(s string) bool { return !strings.HasPrefix(s, "INSERT") })
 	for i, statement := range append(checks, statements...) {

@@ -30,7 +30,7 @@ type row struct {
 	before  *row  // of the new image of an UPDATE, which may lack what has not changed
 }
 
-// place returns -1 if the image lacks a column.
+// place returns the index of a column in the row's image, or -1 if the image lacks it.
 func (r *row) place(column string) int {
 	i := slices.IndexFunc(r.names, func(name string) bool { return strings.EqualFold(name, column) })
 	if i >= len(r.values) || slices.Contains(r.skipped, i) {

@@ -170,7 +170,8 @@ func (s *session) Receive(ctx context.Context, changes *follow.Changes) error {
 	return s.explain(err)
 }
 
-// AwaitVisible also keeps a heartbeat from counting if the stream has skipped commits before it. Another follower would rely on its proof.
+// AwaitVisible waits until new snapshots show the commits. It also keeps a heartbeat from counting if the stream has skipped commits
+// before it. Another follower would rely on its proof.
 func (s *session) AwaitVisible(ctx context.Context, commits []follow.Commit) error {
 	if s.newFile.Swap(false) {
 		if err := s.checkSameLog(ctx, s.conn); err != nil {

@@ -25,8 +25,9 @@ var (
 	timeLimit = regexp.MustCompile(`(?i)^SET STATEMENT max_statement_time ?= ?\d+ FOR `)
 )
 
-// reachOf returns false for a statement that may have changed anything. That includes all other writes, because a trigger, a view or a
-// function can lead them to any table. schema is the default database.
+// reachOf returns the tables that a logged statement can have changed. It returns false for a statement that may have changed
+// anything. That includes all other writes, because a trigger, a view or a function can lead them to any table. schema is the default
+// database.
 func reachOf(text, schema string) (_ reach, known bool) {
 	if len(text) > maxStatement {
 		return reach{}, false

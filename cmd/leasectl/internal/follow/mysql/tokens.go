@@ -31,7 +31,7 @@ var (
 	ambiguousName = regexp.MustCompile(`[\\#[:^ascii:]]|^\d+\D`)
 )
 
-// tokenize leaves out comments. schema is the default database.
+// tokenize splits a statement into tokens. It leaves out comments. schema is the default database.
 func tokenize(text, schema string) (tokens []token) {
 	executed := false // inside such a comment
 	for {

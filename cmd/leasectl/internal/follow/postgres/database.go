@@ -81,7 +81,7 @@ func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
 	return conn, err
 }
 
-// connectAndName also returns when the server has started, which tells a primary from its successor.
+// connectAndName connects to the database. It also returns when the server has started, which tells a primary from its successor.
 func (d *Database) connectAndName(ctx context.Context) (_ *pgx.Conn, server string, _ error) {
 	conn, err := pgx.ConnectConfig(ctx, d.config())
 	switch {
@@ -129,7 +129,7 @@ func majorVersion(conn *pgx.Conn) (major int) {
 	return major
 }
 
-// hangUp also waits until the driver has cancelled an interrupted statement.
+// hangUp closes a connection. It also waits until the driver has cancelled an interrupted statement.
 func hangUp(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -77,7 +77,7 @@ FROM unnest($1::oid[]) wanted, LATERAL (SELECT * FROM pg_class WHERE oid = wante
 			array_agg(attname::text) FILTER (WHERE attgenerated = 'v') AS virtual
 		FROM pg_attribute WHERE attrelid = c.oid AND NOT attisdropped) generated`
 
-// readLayouts leaves out tables that do not exist.
+// readLayouts reads the replica identities and publications of some tables. It leaves out tables that do not exist.
 func readLayouts(ctx context.Context, conn *pgx.Conn, oids []uint32) ([]*layout, error) {
 	listed, filter, bySchema := "NULL::int2[]", "NULL", "false"
 	if majorVersion(conn) >= 15 {

@@ -74,8 +74,8 @@ type nodeSigns struct {
 	api.Signs
 }
 
-// signsOfNodes leaves out the nodes that do not reply, which the rounds of fences report. It fails if one is too old: that node
-// could not take over a shard with a sign, and would lose its values.
+// signsOfNodes asks each node for the signs of its shards. It leaves out the nodes that do not reply, which the rounds of fences
+// report. It fails if one is too old: that node could not take over a shard with a sign, and would lose its values.
 func signsOfNodes(ctx context.Context, o *cli.Options) (nodes []nodeSigns, _ error) {
 	ports, _ := o.AdminPorts(ctx)
 	for _, port := range ports {

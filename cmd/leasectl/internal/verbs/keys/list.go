@@ -86,7 +86,7 @@ func listKeys(c *cobra.Command, o *cli.Options, q url.Values, limit int) error {
 	}
 }
 
-// incompleteError returns nil if no durable value waits for a node.
+// incompleteError returns the error for a list that lacks the durable keys of some nodes, or nil if there are none.
 func incompleteError(awaited []string) error {
 	if len(awaited) == 0 {
 		return nil

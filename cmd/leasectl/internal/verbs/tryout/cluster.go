@@ -134,7 +134,7 @@ func restartEnded(nodes *trial.Cluster) error {
 	return errors.Join(errs...)
 }
 
-// ownersTable has a row for each node, even if the map does not contain it yet. served has the processes that have had a session.
+// ownersTable renders a row for each node, even if the map does not contain it yet. served has the processes that have had a session.
 func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool, served map[int]bool) (string, error) {
 	owned := make(map[string]int)
 	state := make(map[string]shard.NodeState)
