@@ -5,7 +5,7 @@ import "cmp"
 // costlyFor is how long the doubt of a key counts as costly after a reader has met it.
 const costlyFor = 300 * second
 
-// noteReader records that a doubt has cost a reader its value. e may be nil.
+// noteReader records that a reader got no value because the key is in doubt. e may be nil.
 func (e *entry) noteReader(now int64) {
 	if e != nil && len(e.doubts) > 0 {
 		e.costsUntil = now + costlyFor

@@ -7,7 +7,7 @@ package lease
 // Floor returns the version below which all items are void. Every flush of all keys raises it.
 func (t *Table) Floor() Token { return t.flushed }
 
-// Flushed reports whether a flush has voided a version, and not the end of a former tenure.
+// Flushed reports whether a version is void because of a flush. It is false if the version is void because the shard has changed its owner.
 func (t *Table) Flushed(key []byte, version Token) bool {
 	return t.belowFloor(key, version) && version >= t.since
 }

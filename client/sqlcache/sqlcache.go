@@ -25,7 +25,7 @@ func Postgres(c *client.Client, pool *sql.DB, _ Options) *DB {
 	return &DB{pool, track.New(c, track.SQLPool(pool))}
 }
 
-// orEmpty lets a nil DB fail with an error.
+// orEmpty returns db, or an empty DB for nil, whose methods return an error and do not panic.
 func (db *DB) orEmpty() *DB { return cmp.Or(db, new(DB)) }
 
 // Wait returns when the cached queries of all clients show every commit that was complete before the call, also one that has changed the schema.

@@ -62,7 +62,7 @@ func Grow(b []byte, n int) []byte {
 	return grown
 }
 
-// Append is append for such a buffer.
+// Append is like the built-in append, but takes a larger buffer from the pools, and returns the former one to them.
 func Append(b, more []byte) []byte {
 	if len(b)+len(more) > cap(b) {
 		b = Grow(b, len(more))

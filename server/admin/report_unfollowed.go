@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -13,7 +14,7 @@ import (
 	"github.com/leasecache/leasecache/server/proof"
 )
 
-// unfollowedWindow is the usual TTL. A value that stays old causes no further event until it expires.
+// unfollowedWindow is the usual TTL. A value that stays stale causes no further event until it expires.
 const unfollowedWindow = 10 * time.Minute
 
 // unfollowedTally counts, in bounded memory, the values that a follower cannot keep up to date.
@@ -28,7 +29,7 @@ type family struct{ cause, prefix string }
 func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 	switch e.Kind {
 	case lease.EventFilled:
-		if e.Reason != owner.WithParts && t.coverage.Misses(e.Key) && !reserved.NamesDatabase(string(e.Key)) {
+		if e.Reason != owner.WithParts && t.coverage.Misses(e.Key) && !t.isOwnKey(e.Key) {
 			t.of(api.NoRule, e.Key).Stores++
 		}
 	case lease.EventIntent:
@@ -46,6 +47,14 @@ func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 		}
 	}
 	return untagged
+}
+
+// isOwnKey reports whether a client or a follower keeps a key for its own work. No rule is needed for such a key, even after the
+// mapping has lost its tables.
+func (t *unfollowedTally) isOwnKey(key []byte) bool {
+	bare := string(key[len(t.coverage.NamespaceOf(key)):])
+	return reserved.NamesDatabase(string(key)) ||
+		strings.HasPrefix(bare, reserved.MarkerPrefix) || strings.HasPrefix(bare, reserved.WaitPrefix)
 }
 
 // of returns the counts of a key's family. All tenants of a kind are one family.

@@ -33,7 +33,7 @@ func (rt *Router) clock() (now time.Time) {
 	return now
 }
 
-// nodeError returns the error of a reply, unless the value is to blame.
+// nodeError returns the error in a reply if it shows a problem of the node, and nil if only the request's value was at fault.
 func (rt *Router) nodeError(rep *conn.Reply) error {
 	if strings.HasPrefix(rep.Text, TooLarge) {
 		return nil

@@ -81,7 +81,8 @@ func idPart(t reflect.Type) (p part, found idFields, err error) {
 func marshalText(t reflect.Type) (reflect.Method, bool)  { return t.MethodByName("MarshalText") }
 func stringMethod(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("String") }
 
-// lostField returns an error if a struct has the method for its text from one of its fields, which knows nothing of the others.
+// lostField returns an error if a struct inherits a method such as MarshalText from an embedded field, because that text would
+// lack the struct's other fields.
 func lostField(t reflect.Type, method typeinfo.Method) error {
 	outer := typeinfo.Pointee(t)
 	for _, embedded := range method.Promotion(t) {

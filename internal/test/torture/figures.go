@@ -76,7 +76,7 @@ func (c counts) print(w io.Writer) {
 // fullRun is the length from which a run must have had everything.
 const fullRun = time.Minute
 
-// required returns the figures without which a run of this length has shown too little.
+// required returns the names of the counters that must be above zero, or else a run of this length has tested too little.
 func required(o options, workloads []workload, faults []fault) []string {
 	names := []string{memoryHits, diskHits, faultsOf}
 	if o.only != "" {

@@ -55,7 +55,7 @@ func unfollowed(o *api.Overview) (all findings) {
 		f := api.Finding{Command: onKey("trace", u.Example)}
 		switch {
 		case u.Cause == api.NoRule && u.Stores > 0 && u.Intents == 0:
-			f.Problem = fmt.Sprintf("No rule covers keys such as %s, so the follower leaves their values old", u.Example)
+			f.Problem = fmt.Sprintf("No rule covers keys such as %s, so the follower leaves their values stale", u.Example)
 			f.Detail = fmt.Sprintf("Readers have filled such keys %d times in the last ten minutes.", u.Stores)
 			f.Cure = "Compare the key with the mapping: its namespace, kind, tenant and id. Correct the program, or add a rule and run `" + installMapping +
 				"`. If your writers invalidate these keys themselves, add a rule with ignore = true."

@@ -30,7 +30,7 @@ func (n *Node) IsDurable(key []byte) bool { return n.Durable().Cover(key) }
 // KnowPrefixesWhen sets the function that reports whether SetDurable has had the cluster's prefixes. Call it before the node serves.
 func (n *Node) KnowPrefixesWhen(knows func() bool) { n.knowsPrefixes = knows }
 
-// MayLackPrefixes reports whether further prefixes may be durable.
+// MayLackPrefixes reports whether the cluster may have durable prefixes that this node does not know yet.
 func (n *Node) MayLackPrefixes() bool { return n.knowsPrefixes != nil && !n.knowsPrefixes() }
 
 // MayBeDurable reports whether a read of a key must fail rather than miss, if no owner serves it:

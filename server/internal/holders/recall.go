@@ -12,7 +12,7 @@ type Recall struct {
 	then []func()
 }
 
-// End returns when the recall is over at the latest, or 0 if it is over.
+// End returns the latest time at which a holder may still use a recalled copy, or 0 if none can any more.
 func (r *Recall) End() time.Duration {
 	if r.over() {
 		return 0
