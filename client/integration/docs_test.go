@@ -71,13 +71,12 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 		require.Equal(t, []Product{p, {8, 90}}, list)
 	}
 
-	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
-		return setPrice(ctx, tx, 7, 130)
-	}), products.Tag("category:office"))
+	write := fence.Write(func(ctx context.Context, tx sqlfence.Conn) error { return setPrice(ctx, tx, 7, 130) })
+	err = products.Update(ctx, 7, write, products.Tag("category:office"))
 	require.NoError(t, err)
 	requirePrice(130)
 
-	write := fence.Write(func(ctx context.Context, tx sqlfence.Conn) error { return setPrice(ctx, tx, 7, 140) })
+	write = fence.Write(func(ctx context.Context, tx sqlfence.Conn) error { return setPrice(ctx, tx, 7, 140) })
 	err = products.Update(ctx, 7, write, lists.Also("office"))
 	require.NoError(t, err)
 	requirePrice(140)

@@ -30,7 +30,7 @@ func processorTime(pid int) (sum time.Duration) {
 	return sum
 }
 
-func ownUsage() (CPU time.Duration, peakBytes int64) {
+func ownUsage() (processor time.Duration, peakBytes int64) {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // its arguments are valid
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), usage.Maxrss << 10
