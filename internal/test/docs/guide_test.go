@@ -98,12 +98,7 @@ func TestStepsOfTheGuide(t *testing.T) {
 		run(t, leasectl, "fence", "install", "--postgres", dsn)
 	}
 
-	mapping := filepath.Join(t.TempDir(), "shop.toml")
-	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]), 0o600))
-	run(t, leasectl, "follow", "install", mapping, "--postgres", dsn)
-	follower := exec.CommandContext(t.Context(), leasectl, "follow", "run", mapping, "--postgres", dsn)
-	require.NoError(t, follower.Start())
-	t.Cleanup(func() { _ = follower.Wait() }) // it was killed
+	mapping := startFollower(t, dsn)
 	ask := startShop(t, steps[2], node.Listen)
 	read := func(after string) string {
 		_, err := db.Exec(after)
@@ -122,6 +117,17 @@ func TestStepsOfTheGuide(t *testing.T) {
 	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]+`by_index = ["orders"]`), 0o600))
 	run(t, leasectl, "follow", "install", mapping, "--postgres", dsn)
 	require.Contains(t, run(t, leasectl, explain...), "public.orders: rows with customer_id = $1")
+}
+
+// startFollower installs the guide's mapping, runs a follower until the test ends, and returns the path of the mapping.
+func startFollower(t *testing.T, dsn string) string {
+	leasectl, mapping := process.Binary(t, "leasectl"), filepath.Join(t.TempDir(), "shop.toml")
+	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]), 0o600))
+	run(t, leasectl, "follow", "install", mapping, "--postgres", dsn)
+	follower := exec.CommandContext(t.Context(), leasectl, "follow", "run", mapping, "--postgres", dsn)
+	require.NoError(t, follower.Start())
+	t.Cleanup(func() { _ = follower.Wait() }) // it was killed
+	return mapping
 }
 
 // startPostgres returns the address of an empty database, or "" if the tests run without PostgreSQL.

@@ -52,16 +52,18 @@ func TestCodeOfTheReadme(t *testing.T) {
 	require.NoError(t, os.WriteFile(program+".go", code, 0o600))
 	run(t, "go", "build", "-o", program, program+".go")
 
-	dsn := startPostgres(t)
+	dsn := startPostgres(t, "wal_level=logical")
 	if dsn == "" {
 		return
 	}
 	db, err := sql.Open("pgx", dsn)
 	require.NoError(t, err)
 	defer db.Close()
-	_, err = db.Exec("CREATE TABLE product AS SELECT 7 AS id, 100 AS cents")
+	_, err = db.Exec("CREATE TABLE product (id bigint PRIMARY KEY, cents bigint); INSERT INTO product VALUES (7, 100)")
 	require.NoError(t, err)
 	t.Setenv("LEASECTL_SERVER", node.Admin)
 	run(t, process.Binary(t, "leasectl"), "fence", "install", "--postgres", dsn)
+	startFollower(t, dsn)
+	run(t, process.Binary(t, "leasectl"), "follow", "wait")
 	require.Equal(t, "100 <nil>\n150 <nil>\n<nil> <nil>\n150\n", run(t, program, dsn), "the client has logged nothing")
 }

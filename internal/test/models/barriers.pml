@@ -45,7 +45,7 @@ active [2] proctype Writer() {  /* conn.settle */
 	od
 }
 
-active proctype Locker() {      /* conn.gotLock */
+active proctype Locker() {      /* Conn.gotLock */
 	byte before, own;
 	when(without(AfterGrant), request(own));
 	before = commits;

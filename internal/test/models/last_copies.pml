@@ -89,7 +89,7 @@ proctype Node(byte n) {
 		owner = NONE; backup = NONE; unsent = 0; releasing[0] = 0; releasing[1] = 0
 	   }
 
-	:: d_step { phase[n] == DOWN -> phase[n] = STARTING; value[n] = disk[n] }  /* member.loadJournal */
+	:: d_step { phase[n] == DOWN -> phase[n] = STARTING; value[n] = disk[n] }  /* Dir.Load */
 	:: d_step { phase[n] == STARTING && !WITHHOLDS ->
 		if
 		:: broken[n] -> when(HAS_ROLE, endSession()); offline[n] = 0  /* agent.endPredecessors, State.isGone */

@@ -209,7 +209,7 @@ func TestTheManager(t *testing.T) {
 		require.NoError(f, setPrice(130, nil))
 		f.requirePrice(1, 130)
 		_, err := s.products.Get(ctx, 9)
-		require.NotErrorIs(f, err, sql.ErrNoRows)
+		require.ErrorIs(f, err, cache.ErrNotFound)
 
 		f.server.SetFaults(clienttest.Faults{Away: true})
 		require.NoError(f, inTx(ctx, c, f.fence, func(ctx context.Context) error {
