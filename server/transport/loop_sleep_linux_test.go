@@ -129,3 +129,17 @@ func TestABusyLoopDelaysNoQuietLoop(t *testing.T) {
 		return quiet.roundTrip()
 	})
 }
+
+// An old event could name a descriptor that belongs to another connection by now.
+func TestASleepAfterItsDeadlineRepeatsNoEvent(t *testing.T) {
+	l, err := newLoop(start(t, time.Minute).Transport, 0)
+	require.NoError(t, err)
+	defer l.close()
+	rawSignal(l.wakeup)
+	require.Equal(t, 1, l.sleep())
+	l.event(&l.events[0], nil)
+
+	require.NoError(t, l.sleeper.file.SetReadDeadline(time.Now().Add(-time.Second)))
+	l.sleeper.deadline = true
+	require.Zero(t, l.sleep())
+}

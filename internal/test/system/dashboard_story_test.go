@@ -108,6 +108,7 @@ func TestDashboardTellsAStory(t *testing.T) {
 	b.Shows("#nodes", p.Listen)
 
 	t.Log("the story outlives the node")
+	b.Eval("$('#pause').checked = false")
 	b.Type("#key", "short"+browser.Enter)
 	b.Shows("#story", "granted")
 	require.NoError(t, p.Kill())

@@ -64,7 +64,6 @@ func TestMemcachedToolDump(t *testing.T) {
 	keys := tool(t, first, "keys")
 	require.Equal(t, items+1, strings.Count(keys, "key="))
 	require.Equal(t, items+1, strings.Count(keys, "\n"))
-	require.Equal(t, 9, strings.Count(tool(t, first, "keys", "10"), "key="), "memcached-tool counts the OK")
 
 	script := tool(t, first, "dump")
 	require.Equal(t, items+1, strings.Count(script, "add "))
@@ -84,6 +83,9 @@ func TestMemcachedToolDump(t *testing.T) {
 		return strings.Split(strings.TrimSuffix("\r\n"+script, "\r\n"), "\r\nadd ")
 	}
 	require.ElementsMatch(t, adds(script), adds(again))
+
+	// This comes last, because the tool leaves while the dump goes on. Another dump could get BUSY, on which the tool hangs.
+	require.Equal(t, 9, strings.Count(tool(t, first, "keys", "10"), "key="), "memcached-tool counts the OK")
 }
 
 // tool runs memcached-tool. The deadline is needed because the tool hangs on a reply that it does not

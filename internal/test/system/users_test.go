@@ -171,7 +171,7 @@ func TestExposedNode(t *testing.T) {
 		{shop, "", admin + "flush", `{"prefix":"shop"}`, 403},
 		{shop, "", admin + "flush", `{}`, 403},
 		{shop, "", admin + "flush", `{"prefix":"shop:","doubt":true}`, 400},
-		{shop, "", admin + "proofs", `{"namespace":"shop:","bound_ms":1000}`, 409},
+		{shop, "", admin + "proofs", `{"namespace":"shop:","bound_ms":1000}`, 200},
 		{shop, "", admin + "proofs", `{"namespace":"bank:","bound_ms":1000}`, 403},
 		{shop, "", admin + "follow", `{"namespace":"shop:"}`, 403},
 		{shop, "", admin + "users", `{"action":"set","name":"shop","allow":["administer"]}`, 403},

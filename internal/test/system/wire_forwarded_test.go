@@ -2,6 +2,7 @@ package system
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,14 +24,17 @@ func TestForwardedWire(t *testing.T) {
 		for name, script := range scripts(t, pattern) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				require.NoError(t, script.Run(&forwardingNode{t}))
+				require.NoError(t, script.Run(&forwardingNode{t: t}))
 			})
 		}
 	}
 }
 
 // forwardingNode is a node that owns no shard and forwards every request.
-type forwardingNode struct{ t *testing.T }
+type forwardingNode struct {
+	t    *testing.T
+	node *process.Process
+}
 
 func (p *forwardingNode) Start(flags []string) (string, error) {
 	// On a busy machine a short session may expire. The last flag of a name applies.
@@ -38,11 +42,12 @@ func (p *forwardingNode) Start(flags []string) (string, error) {
 	c := process.StartCluster(p.t, with, with)
 	c.AwaitEven()
 	drain(p.t, c, 0, 0)
+	p.node = c.Nodes[0]
 	return c.Listen(0), nil
 }
 
 var errNotHere = errors.New("scripts cannot stop a forwarding node")
 
-func (p *forwardingNode) Stop() error        { return errNotHere }
-func (p *forwardingNode) Kill() error        { return errNotHere }
-func (p *forwardingNode) Logged(string) bool { return false }
+func (p *forwardingNode) Stop() error             { return errNotHere }
+func (p *forwardingNode) Kill() error             { return errNotHere }
+func (p *forwardingNode) Logged(text string) bool { return strings.Contains(p.node.Log(), text) }
