@@ -67,7 +67,7 @@ func AppendPrefix(dst []byte, kind, tenant string) []byte {
 // Unless it hashes, it allocates only the result.
 func Key(kind string, prefixAndID []byte) string { return string(Shortened(kind, prefixAndID)) }
 
-// Shortened is Key that returns its argument, unless that is too long.
+// Shortened returns prefixAndID as the key. If that is too long, it returns a key with a hash, as Key does.
 func Shortened(kind string, prefixAndID []byte) []byte {
 	if len(prefixAndID) > MaxKey {
 		sum := sha256.Sum256(prefixAndID)

@@ -16,8 +16,8 @@ func (s *Server) signs(*http.Request) (any, error) {
 	return out, nil
 }
 
-// nameSign passes the sign of the database's history to the shards of this node. It needs the cluster in the request for the reason
-// that fence gives.
+// nameSign passes the sign of the database's history to the shards of this node. The request names its cluster, because this address
+// may now belong to a node of another one.
 func (s *Server) nameSign(r *http.Request) (any, error) {
 	var req api.SignRequest
 	if err := decodeBody(r, &req); err != nil {

@@ -31,8 +31,8 @@ type Policy struct {
 	histories     *historyTable
 }
 
-// NewKind returns a kind of which about coldLoads keys may be loaded without any hit. After that, only keys that repeat
-// are cached.
+// NewKind returns a new Kind. It caches about coldLoads keys even if none of them gets a hit. After that, it caches only keys that
+// are read repeatedly.
 func (p *Policy) NewKind(name string, coldLoads int64, account *Account) *Kind {
 	return &Kind{policy: p, name: name, coldLoads: coldLoads, account: account}
 }

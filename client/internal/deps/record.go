@@ -253,7 +253,7 @@ func (r *Recorder) complete(key string, result *base.Result) {
 	}
 }
 
-// join adds the parts to the value of a key.
+// join stores the list of the recorded parts in the value of a key, so that a later hit can check them.
 func (r *Recorder) join(key string, v *base.Value) {
 	if r.list == nil && len(r.parts) > 0 {
 		r.list = r.parts.Bytes()

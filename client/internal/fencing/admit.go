@@ -108,7 +108,7 @@ func (f *Fences) CountUnfenced(kind string) error {
 	return nil
 }
 
-// AgeAnswer lets time pass for what the database has said, in tests.
+// AgeAnswer makes the last checks of the fence and the identity seem older, so that a test need not wait for their repetition.
 func (f *Fences) AgeAnswer(by time.Duration) {
 	a := *f.installed.last.Load()
 	a.at = a.at.Add(-by)

@@ -211,7 +211,7 @@ func (r record) time(off int, now int64) int64 {
 	return (latest - int64(uint32(latest)-r.steps(off))&stepsMask) << timeShift
 }
 
-// fieldsOf returns which optional fields an item needs, except that for its version.
+// fieldsOf returns a bit for each optional field that an item needs. It does not cover the field for the version.
 func fieldsOf(it *Item) uint8 {
 	var fields uint8
 	if it.CAS != 0 {

@@ -39,7 +39,7 @@ func (n *Node) executeRemovals(now int64, deadline time.Time, removals []forward
 	return reply, by.TakeBackups()
 }
 
-// callTime returns when another node has begun a call with a deadline.
+// callTime returns the time at which another node has begun a call, which it derives from the call's deadline.
 func (n *Node) callTime(now int64, deadline time.Time) int64 {
 	if deadline.IsZero() {
 		return now

@@ -262,7 +262,7 @@ func (g *group[K, V]) placeOf(index int) int {
 	return index - goneBefore
 }
 
-// isShared reports whether a trip for several loads has begun.
+// isShared reports whether the group has begun a round trip to the database that several loads share.
 func (g *group[K, V]) isShared() bool { return !g.closedAt.IsZero() && len(g.ids) > 1 }
 
 func (q *Queue[K, V]) close(g *group[K, V]) []K {

@@ -85,7 +85,8 @@ func others(cluster string, live map[string]int, match func(place int) bool) (li
 	return list
 }
 
-// WithCure adds the command that installs a cluster to an ErrNotInstalled. database is its flag; order is empty without a table.
+// WithCure extends an ErrNotInstalled by the leasectl command that installs the cluster's fence. database is the flag by which
+// that command selects the database. order has the clusters in the fence's table, and is empty if there is no such table.
 func WithCure(err error, cluster string, order [][]string, database, schema string) error {
 	if schema != "" {
 		database += " --schema " + schema

@@ -85,7 +85,7 @@ func (c *Changes) addNames(names *[]string, s mapping.Typed, image Row) bool {
 	return true
 }
 
-// await lets the open batch wait until the present transaction is visible.
+// await notes that the open batch must not be sent until the database's readers can see the present transaction. It does not block.
 func (c *Changes) await() {
 	if n := len(c.open.commits); n == 0 || c.open.commits[n-1] != c.commit {
 		c.open.commits = append(c.open.commits, c.commit)

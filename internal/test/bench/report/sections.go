@@ -24,7 +24,7 @@ and until it expires if the writer dies there. Its readers also cannot wait for 
 	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
 evicts. Large values cost Leasecache more, because it copies each one between the connection's buffer and the store, and looks for
 expired values before it evicts. Without the copy, a lock would be held during a system call, and a malformed set would remove the old value.
-With less of that search, live values were evicted while expired ones stayed.`, large},
+When we tried a shorter search for expired values, live values were evicted while expired ones stayed.`, large},
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
 request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
 † means that the generator itself was late by over a quarter of the p99.`, latency},
@@ -61,5 +61,5 @@ leasecached. The columns of the [levels](../../guarantees.md#the-levels) show th
 	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.
 Popularity follows Zipf's law with exponent 1.1.`, storm},
 	{Deaths, "After a writer dies", `A writer's connections close in the middle of its transaction. Reads go to the database until its
-[intent](../../glossary.md) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
+[intent](../../glossary.md) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` raises the fence, so that the lost writer can no longer commit.`, deaths},
 }
