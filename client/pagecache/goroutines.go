@@ -5,21 +5,13 @@ import (
 	"net/http"
 	"runtime/pprof"
 	"sync"
-	"unsafe"
 
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // A handler runs with profile labels of its own, which the goroutines that it starts inherit. By the address of these labels, a read
-// without the request's context finds its page. Go offers no public way to get that address, but its runtime promises to keep
-// these two functions.
-
-//go:linkname goroutineLabels runtime/pprof.runtime_getProfLabel
-func goroutineLabels() unsafe.Pointer
-
-//go:linkname setGoroutineLabels runtime/pprof.runtime_setProfLabel
-func setGoroutineLabels(unsafe.Pointer)
+// without the request's context finds its page.
 
 // running has the context for such reads of each handler that is running, by its labels.
 var running sync.Map
