@@ -291,6 +291,40 @@ func TestSchedule_Q42_TheBarePoolChangesASession(t *testing.T) {
 	require.Equal(t, usual, read(other, 2))
 }
 
+// Q42: 1 A new connection has another query mode. 2 A miss runs there, and fills the key of the usual mode with text in place of binary.
+func TestSchedule_Q42_AConnectionWithAnotherMode(t *testing.T) {
+	w, ctx := smallWorld(t), t.Context()
+	dsn := w.Start().Server.DSN("postgres")
+	formatOf := func(p *poolInstance, id int) int16 {
+		rows, err := p.Query(ctx, "SELECT id FROM author WHERE id = $1", id)
+		require.NoError(t, err)
+		defer rows.Close()
+		require.True(t, rows.Next())
+		return rows.FieldDescriptions()[0].Format
+	}
+	var usesText atomic.Bool
+	p := wrapPool(t, w, openPool(t, dsn, func(c *pgxpool.Config) {
+		c.MaxConns = 2
+		c.BeforeConnect = func(_ context.Context, config *pgx.ConnConfig) error {
+			if usesText.Load() {
+				config.DefaultQueryExecMode = pgx.QueryExecModeExec
+			}
+			return nil
+		}
+	}), time.Minute)
+	other := wrapPool(t, w, openPool(t, dsn, nil), time.Minute)
+	for _, each := range []*poolInstance{other, p} {
+		require.Eventually(t, func() bool { formatOf(each, 1); return each.c.Stats().Hits > 0 }, time.Minute, time.Millisecond)
+	}
+	held, err := p.bare.Acquire(ctx)
+	require.NoError(t, err)
+	defer held.Release()
+	usesText.Store(true)
+	require.NoError(t, p.bare.Ping(ctx)) // it opens the second connection
+	require.EqualValues(t, pgx.TextFormatCode, formatOf(p, 2))
+	require.EqualValues(t, pgx.BinaryFormatCode, formatOf(other, 2))
+}
+
 func TestAHitOfAPoolTakesNoConnection(t *testing.T) {
 	w, ctx := smallWorld(t), t.Context()
 	w.Exec("CREATE FUNCTION work() RETURNS void LANGUAGE sql AS ''")
