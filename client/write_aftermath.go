@@ -63,8 +63,8 @@ func addToAftermaths(ctx context.Context, add func(*aftermath)) {
 	}
 }
 
-// repeatAfterCommit notes invalidations that must be repeated when the surrounding write function has ended. It does nothing outside
-// of a write function.
+// repeatAfterCommit notes invalidations that must be repeated when the surrounding write function has ended. It does
+// nothing outside of a write function.
 func (w *writePath) repeatAfterCommit(ctx context.Context, how hook.Invalidation, names []string) {
 	if len(names) == 0 {
 		return
@@ -80,8 +80,8 @@ func (w *writePath) repeatAfterCommit(ctx context.Context, how hook.Invalidation
 	})
 }
 
-// voidAfterFailure arranges that the leased keys are invalidated if the surrounding write fails. It runs before the loader is called,
-// so the invalidation also voids the lease of a load that outlives the write function.
+// voidAfterFailure arranges that the leased keys are invalidated if the surrounding write fails. It runs before the
+// loader is called, so the invalidation also voids the lease of a load that outlives the write function.
 func (w *writePath) voidAfterFailure(ctx context.Context, loader *scope.Loader, loads []*sharedLoad) {
 	addToAftermaths(ctx, func(m *aftermath) {
 		var keys []string
@@ -132,8 +132,8 @@ func (m *aftermath) take(mayHaveCommitted, mayHaveFailed bool) (due removals, wa
 	return due, waiting
 }
 
-// remove invalidates keys, tags and prefixes after a write. It needs at most Options.SettleTimeout for the keys, and as long for each
-// batch of the others. Once that has failed, the rest waits for the cache in the background.
+// remove invalidates keys, tags and prefixes after a write. It needs at most Options.SettleTimeout for the keys, and as
+// long for each batch of the others. Once that has failed, the rest waits for the cache in the background.
 func (w *writePath) remove(ctx context.Context, all map[removal]struct{}) {
 	var ofKeys []*protocol.Request
 	var sweeps []sweep
@@ -184,8 +184,8 @@ func (w *writePath) removeGroups(ctx context.Context, sweeps []sweep) (answered 
 	return answered
 }
 
-// tellOuterUpdate makes the outer update repeat the invalidations of an update inside its write function. The inner one's statements
-// may have gone to the outer transaction.
+// tellOuterUpdate makes the outer update repeat the invalidations of an update inside its write function. The inner
+// one's statements may have gone to the outer transaction.
 func (w *writePath) tellOuterUpdate(ctx context.Context, in Intents, o *updateOptions, mayHaveCommitted bool) {
 	if mayHaveCommitted {
 		in.attempt.outer.marks.committed.Store(true) // so the outer function does not count as rolled back either

@@ -40,9 +40,12 @@ type Copy struct {
 
 func (c Copy) belongsTo(s Session) bool { return s.Node == c.Node && s.Journal() == c.Journal }
 
-// TakeOffline ends sessions as Expire does, but takes those shards offline whose values no other session has. It ends them in one step:
+// TakeOffline ends sessions as Expire does, but takes those shards offline whose values no other session has. It ends
+// them in one step, which prevents this:
 //
-//	1 The owner's session ends, so its silent backup has the only copy. 2 That session ends, and the shard goes offline. 3 Only the owner returns.
+//	1 The owner's session ends, so its silent backup has the only copy.
+//	2 That session ends, and the shard goes offline.
+//	3 Only the owner returns.
 type TakeOffline struct{ Sessions []Expire }
 
 // IsOffline reports whether the durable keys of a shard wait for a node.
@@ -58,8 +61,8 @@ func (st *State) WaitsFor(node string, journal JournalID) bool {
 	return false
 }
 
-// canTakeOffline reports whether shards may go offline. They may not while the stored state has a session of 0.15.0 or earlier, whose
-// values are in no journal.
+// canTakeOffline reports whether shards may go offline. They may not while the stored state has a session of 0.15.0 or
+// earlier, whose values are in no journal.
 func (st *State) canTakeOffline() bool {
 	for _, s := range st.Sessions {
 		if s.Node != "" && s.Count < withheldCount {
@@ -104,8 +107,8 @@ func (st *State) addOfflineCopy(id shard.ID, r Replica) {
 	st.Offline[id] = append(st.Offline[id], Copy{r.ID, on.Node, on.Journal()})
 }
 
-// settleOffline brings those offline shards back whose copies have returned or are lost, and returns the shards that it has changed.
-// It runs after each entry.
+// settleOffline brings those offline shards back whose copies have returned or are lost, and returns the shards that it
+// has changed. It runs after each entry.
 func (st *State) settleOffline() (changed []shard.ID) {
 	for id := range st.Offline {
 		if st.settle(id) {

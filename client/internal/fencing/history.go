@@ -15,12 +15,14 @@ import (
 // A database that loses commits begins another history. Each read names the sign of that history, and the nodes serve no value
 // from before it; see lease.History. This file finds the sign. One question for it is a probe.
 //
-// The promise is that a read has the new sign two seconds after the pool has reached the new primary. So a read needs a probe that
-// began within reliedFor, and that probe has probePatience to end. The timer begins one at each tick, so only the reads of a new, idle
-// or frozen client ever wait. While the database does not answer, reads go on under the last sign.
+// The promise is that a read has the new sign two seconds after the pool has reached the new primary. So a read needs a
+// probe that began within reliedFor, and that probe has probePatience to end. The timer begins one at each tick, so
+// only the reads of a new, idle or frozen client ever wait. While the database does not answer, reads go on under the
+// last sign.
 //
-// A probe may hang on a dead connection, or the driver may wait for a dead host before it tries the next one. So one probe at a time
-// is patient, and gets more time after each timeout. While it lasts, short ones try the other connections of the pool.
+// A probe may hang on a dead connection, or the driver may wait for a dead host before it tries the next one. So one
+// probe at a time is patient, and gets more time after each timeout. While it lasts, short ones try the other
+// connections of the pool.
 
 // historian is a Fencer that tells the histories of one database apart, as sqlfence.Fence does.
 type historian interface {
@@ -107,16 +109,16 @@ func (p *probe) await(ctx context.Context, due time.Time) error {
 	return ctx.Err()
 }
 
-// awaitAnswer waits for the probe that reads are waiting for, once the database has answered another question. After a slow login, the
-// probe for which reads wait gets its patience anew.
+// awaitAnswer waits for the probe that reads are waiting for, once the database has answered another question. After a
+// slow login, the probe for which reads wait gets its patience anew.
 func (h *history) awaitAnswer(ctx context.Context) {
 	if p := h.newest.Load(); p != nil && p.awaited {
 		p.endsWithin(ctx, probePatience)
 	}
 }
 
-// probeIfDue begins a probe if the last one is old enough. The timer calls it at each tick. A read may have begun a probe since the
-// last one.
+// probeIfDue begins a probe if the last one is old enough. The timer calls it at each tick. A read may have begun a
+// probe since the last one.
 func (f *Fences) probeIfDue(ctx context.Context) {
 	if p := f.history.newest.Load(); p != nil && time.Since(p.began) >= p.pause+tickEvery/2 {
 		f.beginProbe(ctx, p)
@@ -147,8 +149,8 @@ func (f *Fences) beginProbe(ctx context.Context, before *probe) *probe {
 	return p
 }
 
-// probeContext has the program's values of a reader's context, which a hook of the pool may need. It lacks the reader's span, or a
-// tracer would add to that request each second.
+// probeContext has the program's values of a reader's context, which a hook of the pool may need. It lacks the reader's
+// span, or a tracer would add to that request each second.
 type probeContext struct {
 	context.Context
 	reader context.Context
@@ -188,7 +190,8 @@ func (f *Fences) runProbe(limited, reader context.Context, p *probe, a *attempt)
 	}
 }
 
-// noteAnswer sets the time of the next probe. Only a server that has never told a sign, and says that it has none, is asked more rarely.
+// noteAnswer sets the time of the next probe. Only a server that has never told a sign, and says that it has none, is
+// asked more rarely.
 func (h *history) noteAnswer(p *probe, sign uint64) {
 	h.answered = p.began
 	h.failingSince = time.Time{}

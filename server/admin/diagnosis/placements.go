@@ -45,8 +45,8 @@ func awaited(o *api.Overview, p api.Placement) []string {
 	return nil
 }
 
-// mayBeCutOff reports whether the requested node has no leader, and cannot tell whether some other nodes are down. If they run, they
-// may have a majority, and serve all durable keys.
+// mayBeCutOff reports whether the requested node has no leader, and cannot tell whether some other nodes are down. If
+// they run, they may have a majority, and serve all durable keys.
 func mayBeCutOff(o *api.Overview) bool {
 	return o.NoLeader != "" && slices.ContainsFunc(o.Nodes, func(m api.Member) bool { return isLost(o, &m) && !portClosed(&m) })
 }
@@ -66,7 +66,8 @@ func durableWait(o *api.Overview) findings {
 	cure := "Start or reconnect these nodes, on their data directories. " +
 		"Do not run `leasectl forget` for a node unless its disk is lost, because that gives its values up."
 	if slices.ContainsFunc(reporting(o), hasDamagedJournal) {
-		cure = "Start those of them that are down on their data directories. The others run, but have a damaged journal: see their findings."
+		cure = "Start those of them that are down on their data directories. " +
+			"The others run, but have a damaged journal: see their findings."
 	}
 	names := strings.Join(slices.Compact(nodes), ", ")
 	f := api.Finding{
@@ -79,7 +80,8 @@ func durableWait(o *api.Overview) findings {
 	}
 	if mayBeCutOff(o) {
 		f.Problem = fmt.Sprintf("%s reaches no copy of the durable values of %d shards", o.Node, shards)
-		f.Detail = fmt.Sprintf("When it last had a leader, they were only on %s. If those nodes run and have a majority, they serve the values.", names)
+		f.Detail = fmt.Sprintf("When it last had a leader, they were only on %s. "+
+			"If those nodes run and have a majority, they serve the values.", names)
 	}
 	return findings{f}
 }
@@ -99,7 +101,8 @@ func missingBackups(o *api.Overview) findings {
 		Problem: fmt.Sprintf("%d shards have no backup", shards),
 		Detail: "Their durable values are on only one running node. " +
 			"After a takeover, that lasts only until the backups are rebuilt.",
-		Cure:    "Stop no node now. If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
+		Cure: "Stop no node now. " +
+			"If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
 		Command: "leasectl durable",
 	}}
 }

@@ -61,5 +61,6 @@ leasecached. The columns of the [levels](../../guarantees.md#the-levels) show th
 	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.
 Popularity follows Zipf's law with exponent 1.1.`, storm},
 	{Deaths, "After a writer dies", `A writer's connections close in the middle of its transaction. Reads go to the database until its
-[intent](../../glossary.md) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` raises the fence, so that the lost writer can no longer commit.`, deaths},
+[intent](../../glossary.md) expires, because it might still commit.
+Then the first reader with a ` + "`Fencer`" + ` raises the fence, so that the lost writer can no longer commit.`, deaths},
 }
