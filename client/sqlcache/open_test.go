@@ -101,7 +101,7 @@ func TestOperatorSeesWhyStatementsAreNotCached(t *testing.T) {
 	require.Contains(t, explain(cut.Statement), "any row of public.book")
 	require.Contains(t, explain(cut.Prefix), "any row of public.book")
 	require.Contains(t, explain(strings.TrimPrefix(cut.Prefix, "shop/sql:")), "any row of public.book")
-	require.Contains(t, explain(sqldeps.Classify(typed).Shape), "nothing to cure")
+	require.Contains(t, explain(sqldeps.Classify(typed).Shape), "nothing to fix")
 	require.Contains(t, explain("select date ? from book"), "give the statement's own SQL")
 	require.Contains(t, explain("SELECT to_jsonb(title) ? 'a', now() FROM book"), "uses the function now")
 
