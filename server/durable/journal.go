@@ -17,8 +17,8 @@ type Disk interface {
 	Set(key, value []byte)
 	Delete(key []byte)
 	DeleteRange(from, next []byte)
-	// Commit returns when the changes since the last one are synced. After a crash, the disk has all of them or none. It repeats a
-	// write that fails, and tells Store.NoteDisk. An error is final.
+	// Commit returns when the changes since the last one are synced. After a crash, the disk has all of them or none.
+	// It repeats a write that fails, and tells Store.NoteDisk. An error is final.
 	Commit() error
 	// Shrink gives disk space back in the background if the files take more than limit bytes. The rows need about rowBytes.
 	Shrink(rowBytes, limit int64)
@@ -29,7 +29,8 @@ const (
 	// hangingSweeps is how many sweeps a commit may wait without any sync returning. Counting sweeps keeps a pause of the process
 	// from looking like a hang.
 	hangingSweeps = 4
-	// openingSweeps is that limit while the Disk opens. It first sorts all that its logs have, which takes seconds on a busy machine.
+	// openingSweeps is that limit while the Disk opens. It first sorts all that its logs have, which takes seconds on a
+	// busy machine.
 	openingSweeps = 30
 
 	reopenEvery      = time.Second
@@ -81,7 +82,8 @@ type Files interface {
 	Discard()
 }
 
-// UseJournal starts the goroutine that writes the journal. Call it before the first declaration of a prefix. Later calls do nothing.
+// UseJournal starts the goroutine that writes the journal. Call it before the first declaration of a prefix. Later
+// calls do nothing.
 func (d *Store) UseJournal(files Files) {
 	if d.isStopped() || d.journal.used.Swap(true) {
 		return
@@ -137,8 +139,8 @@ func (d *Store) Sync() error {
 	return d.DiskError()
 }
 
-// AwaitJournal waits for the journal after Stop, and reports whether it has been closed with all changes. It does not wait for a disk
-// that is stuck.
+// AwaitJournal waits for the journal after Stop, and reports whether it has been closed with all changes. It does not
+// wait for a disk that is stuck.
 func (d *Store) AwaitJournal(ctx context.Context) bool {
 	for j := &d.journal; j.used.Load() && !j.isStuck() && ctx.Err() == nil; {
 		select {
@@ -158,8 +160,8 @@ func (j *journal) noteSweep() {
 	}
 }
 
-// keepJournal writes the journal whenever a prefix is declared, and removes it when none is. The next declaration logs the label of
-// each shard again.
+// keepJournal writes the journal whenever a prefix is declared, and removes it when none is. The next declaration logs
+// the label of each shard again.
 func (d *Store) keepJournal(files Files) {
 	j := &d.journal
 	defer close(j.closed)

@@ -136,8 +136,8 @@ func (k *Kind) NoteHit(key string) {
 // debtOf returns the part of a value's load for which its hits have not paid.
 func (l *ledger) debtOf(h *history) int64 { return max(l.missCost()-int64(h.hits)*bareStatement, 0) }
 
-// NoteLoad charges the kind for a key's former value if its hits have not repaid its load, and begins the account of the new value.
-// uncacheable means that the next value of the key cannot be stored either.
+// NoteLoad charges the kind for a key's former value if its hits have not repaid its load, and begins the account of
+// the new value. uncacheable means that the next value of the key cannot be stored either.
 func (k *Kind) NoteLoad(key string, filled, uncacheable bool) {
 	if k.policy.AlwaysCache {
 		return
@@ -165,8 +165,8 @@ func (k *Kind) NoteLoad(key string, filled, uncacheable bool) {
 	}
 }
 
-// NoteChange records that a hit was rejected because a part has changed, or the schema if part is empty. waited means that the reader
-// had waited for the value's load. That is charged once, however many readers reject the value.
+// NoteChange records that a hit was rejected because a part has changed, or the schema if part is empty. waited means
+// that the reader had waited for the value's load. That is charged once, however many readers reject the value.
 func (k *Kind) NoteChange(key, part string, waited bool) {
 	k.lastChanged.Store(new(cmp.Or(part, "the schema")))
 	h := k.policy.historyOf(key)
@@ -177,8 +177,8 @@ func (k *Kind) NoteChange(key, part string, waited bool) {
 	}
 }
 
-// NoteCheck charges the kind for the time of a query that even a hit needs, because its connection may have other settings at each
-// use.
+// NoteCheck charges the kind for the time of a query that even a hit needs, because its connection may have other
+// settings at each use.
 func (k *Kind) NoteCheck(key string, d time.Duration) {
 	const reason = "each use of a connection must check its settings, which costs more than the hits save"
 	l := &k.ledgers[k.policy.historyOf(key).ledger]
@@ -186,8 +186,8 @@ func (k *Kind) NoteCheck(key string, d time.Duration) {
 	k.charge(l, min(l.checkCost.Load(), 3*bareStatement), reason)
 }
 
-// charge subtracts a loss from a ledger, and stops caching its keys when the balance is exhausted. Without a reason, the last change
-// is to blame.
+// charge subtracts a loss from a ledger, and stops caching its keys when the balance is exhausted. Without a reason,
+// the last change is to blame.
 func (k *Kind) charge(l *ledger, loss int64, reason string) {
 	if loss == 0 || k.policy.AlwaysCache {
 		return
