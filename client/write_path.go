@@ -25,6 +25,8 @@ import (
 //  3. write calls the write function, whose transaction checks the fence.
 //  4. settle ends the intents, but only if the outcome is known. Otherwise they expire, and readers must raise the fence.
 //  5. The aftermath invalidates what the function has invalidated too early, or may have filled with uncommitted rows.
+//
+// Then the update has left the queue of its keys, and waits until the cached queries of the client's connectors show its write.
 type writePath struct {
 	*core
 	pending pendingInvalidations      // what the cache has not acknowledged yet
@@ -32,6 +34,7 @@ type writePath struct {
 	gaveUp  atomic.Pointer[time.Time] // when an update last stopped waiting for a takeover
 	caches  *hook.Caches
 
+	connectors     *hook.Connectors
 	loggedUnfenced atomic.Bool
 }
 
@@ -182,6 +185,10 @@ func margin(length time.Duration) time.Duration { return min(500*time.Millisecon
 // write calls the write function once and ends the intents according to its outcome.
 func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *updateOptions) error {
 	w.stats.updates.Add(1)
+	o.hasRun = true
+	for connector := range w.connectors.All {
+		connector.ExpectUpdate(ctx)
+	}
 	if in.missed != nil {
 		defer w.router.VoidCopies() // no node has let this write wait
 		w.stats.withoutCache.Add(1)

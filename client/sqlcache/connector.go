@@ -48,8 +48,8 @@ func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 // barrier, and so costs what it costs with the bare driver. Cached queries, also those of this program, show it as they show
 // the writes of psql: usually after some milliseconds, and at the latest after the follower's bound.
 //
-// Only a statement's own context counts, not that of BeginTx. DDL, locks, failed statements, and the other writes of a
-// transaction keep their barriers.
+// Pass it to a statement, or to Update; the context of BeginTx does not count. DDL, locks, failed statements and updates, and the
+// other writes of a transaction keep their barriers.
 func Eventual(ctx context.Context) context.Context { return connector.Eventual(ctx) }
 
 // Unwrap returns the driver's connection, such as a *stdlib.Conn, from the one that sql.Conn.Raw passes. The connector counts its use

@@ -18,8 +18,8 @@ import (
 // Pool is a pgxpool.Pool whose queries are cached. It is safe for concurrent use. The queries that sqlc generates for pgx/v5 take
 // it as their DBTX, and pgx.BeginFunc takes it too.
 //
-// Its methods return what those of the bare pool return. A query outside of a transaction is cached by its text and arguments, and
-// a write returns once every instance of the program will read it, as [sqlcache.Connector] describes.
+// Its methods return what those of the bare pool return. A query outside of a transaction is cached by its text and
+// arguments, and a write returns once every instance of the program will read it, as [sqlcache.Connector] describes.
 type Pool struct {
 	bare     *pgxpool.Pool
 	own      ownPools
@@ -31,8 +31,9 @@ type Pool struct {
 
 var poolCount atomic.Int64
 
-// Wrap returns a pool that caches the queries of another one. It does not connect. Create one, and use it in place of the bare
-// pool: a write through the bare pool counts as one of another program, which cached queries show only after some milliseconds.
+// Wrap returns a pool that caches the queries of another one. It does not connect. Create one, and use it in place of
+// the bare pool. Outside of the client's Update, a write through the bare pool counts as one of another program, which
+// cached queries show only after some milliseconds.
 //
 // The result opens up to two connections of its own, with the configuration of the bare pool. A nil argument or a negative option
 // is an error that wraps client.ErrInvalid.
@@ -77,9 +78,9 @@ func (p *Pool) checkOut(ctx context.Context) (*checkout, error) {
 	return c, err
 }
 
-// Query is pgxpool.Pool.Query. A hit takes no connection, unless the pool has the hook PrepareConn, BeforeAcquire or AfterRelease,
-// or its connections have registered types. A call with a query mode, result formats, the name of a prepared statement or a
-// pgx.QueryRewriter of the program is not cached. Named arguments are.
+// Query is pgxpool.Pool.Query. A hit takes no connection, unless the pool has the hook PrepareConn, BeforeAcquire or
+// AfterRelease, or its connections have registered types. A call with a query mode, result formats, the name of a
+// prepared statement or a pgx.QueryRewriter of the program is not cached. Named arguments are.
 func (p *Pool) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
 	if p.isClosed.Load() {
 		return failedRows{err: errClosed}, errClosed

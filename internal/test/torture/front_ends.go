@@ -12,6 +12,8 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache"
 	"github.com/leasecache/leasecache/client/sqlcache/pgxcache"
+	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 )
 
 // frontEnds are the two forms of the connector in one program. What one has written, the other must read.
@@ -19,16 +21,20 @@ type frontEnds struct {
 	db   *sql.DB
 	bare *pgxpool.Pool
 	pool *pgxcache.Pool
+
+	client *client.Client
+	fence  *pgxfence.Fence // on the bare pool
 }
 
-// The ways in which a statement goes through the connector. Only the first two are cached.
+// The ways in which a program with connectors sends a statement. Only the first two are cached.
 const (
 	throughSQL = iota
 	throughPool
 	inPoolTransaction
 	inPoolBatch
+	inUpdate
 
-	cachedWays, allWays = throughPool + 1, inPoolBatch + 1
+	cachedWays, allWays = throughPool + 1, inUpdate + 1
 )
 
 func openFrontEnds(c *client.Client, dsn string) (*frontEnds, error) {
@@ -36,7 +42,8 @@ func openFrontEnds(c *client.Client, dsn string) (*frontEnds, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &frontEnds{bare: bare, db: sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*bare.Config().ConnConfig), sqlcache.Options{}))}
+	f := &frontEnds{bare: bare, client: c, fence: pgxfence.New(bare, sqlfence.Options{})}
+	f.db = sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*bare.Config().ConnConfig), sqlcache.Options{}))
 	f.pool, err = pgxcache.Wrap(c, bare, sqlcache.Options{})
 	return f, err
 }
@@ -80,6 +87,9 @@ func (f *frontEnds) run(ctx context.Context, way int, statement string, arg any)
 		batch.Queue(statement, arg)
 		results := f.pool.SendBatch(ctx, &batch)
 		err = errors.Join(collect(results.Query()), results.Close())
+	case inUpdate:
+		write := f.fence.Write(func(ctx context.Context, tx pgx.Tx) error { return collect(tx.Query(ctx, statement, arg)) })
+		err = f.client.Update(ctx, []string{"beside-the-connector"}, write)
 	}
 	if err != nil {
 		return nil, err

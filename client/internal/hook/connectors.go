@@ -7,24 +7,41 @@ import (
 	"time"
 )
 
-// Lags lets the connectors of a client keep pages from being hits whenever their own queries could not be:
+// Connector is what a client needs of a connector that caches queries through it.
+type Connector interface {
+	// IsBehind reports whether a read with the context must ask the database.
+	IsBehind(context.Context) bool
+	// ExpectUpdate prepares for the call of AwaitUpdate.
+	ExpectUpdate(context.Context)
+	// AwaitUpdate returns when cached queries show what an update has written through another pool. isCommitted is false if the
+	// update has failed.
+	AwaitUpdate(ctx context.Context, isCommitted bool)
+}
+
+// Connectors are the open connectors of a client.
+type Connectors struct {
+	all sync.Map // its keys are of the type Connector
+}
+
+// Add keeps a connector until its context ends.
+func (c *Connectors) Add(ctx context.Context, connector Connector) {
+	c.all.Store(connector, nil)
+	context.AfterFunc(ctx, func() { c.all.Delete(connector) })
+}
+
+// All yields each connector.
+func (c *Connectors) All(yield func(Connector) bool) {
+	c.all.Range(func(connector, _ any) bool { return yield(connector.(Connector)) })
+}
+
+// AnyIsBehind reports whether a read with ctx must not use what was made from cached queries. That keeps a page from being a hit
+// whenever its own queries could not be:
 //
 //	1: a write returns before the follower has confirmed it. 2: its program asks for a page that shows the row. 3: the markers
 //	are still the old ones.
-type Lags struct {
-	all sync.Map // its keys are of the type *func(context.Context) bool
-}
-
-// Add asks a connector until its context ends.
-func (l *Lags) Add(ctx context.Context, isBehind func(context.Context) bool) {
-	l.all.Store(&isBehind, nil)
-	context.AfterFunc(ctx, func() { l.all.Delete(&isBehind) })
-}
-
-// Any reports whether a read with ctx must not use what was made from cached queries.
-func (l *Lags) Any(ctx context.Context) bool {
-	for isBehind := range l.all.Range {
-		if (*isBehind.(*func(context.Context) bool))(ctx) {
+func (c *Connectors) AnyIsBehind(ctx context.Context) bool {
+	for connector := range c.All {
+		if connector.IsBehind(ctx) {
 			return true
 		}
 	}
