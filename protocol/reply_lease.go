@@ -52,9 +52,6 @@ const (
 	RefusedUnsteady = 'u' // the shard's history has changed too often
 )
 
-// TextNoSigns is the CLIENT_ERROR for an lg with a sign, from a node that knows none.
-const TextNoSigns = "invalid flag Y"
-
 // AppendLeaseGet appends the reply to lg. EN is nominal.
 func AppendLeaseGet(dst []byte, e *Echo, r *LeaseReply) []byte {
 	switch r.Kind {

@@ -35,10 +35,8 @@ type Reply struct {
 	Reason     byte          // NS, and QU for a refused sign
 }
 
-// RefusesSign reports whether a node has not taken the sign of a read. Reason then says why, or is 0 if the node knows no signs.
-func (r *Reply) RefusesSign() bool {
-	return r.Code == protocol.CodeQU && r.Reason != 0 || r.Code == protocol.CodeClientError && r.Text == protocol.TextNoSigns
-}
+// RefusesSign reports whether a node has not taken the sign of a read. Reason then says why.
+func (r *Reply) RefusesSign() bool { return r.Code == protocol.CodeQU && r.Reason != 0 }
 
 // set copies the fields that the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get become
 // those to lg with the same meaning; only a miss without a lease remains an LVALUE.

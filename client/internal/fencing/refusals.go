@@ -9,9 +9,8 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// cures has what to do for each reason of a refusal. The reason 0 is a node that knows no signs.
+// cures has what to do for each reason of a refusal.
 var cures = map[byte]string{
-	0:                        "upgrade the nodes before the programs",
 	protocol.RefusedRight:    "give the client's user the right fence, or run `leasectl fence watch`",
 	protocol.RefusedFormer:   "programs reach two primaries: stop the old one",
 	protocol.RefusedUnsteady: "the sign keeps changing: let all programs reach one primary, or set Options.IgnoreFailovers",
