@@ -59,13 +59,15 @@ var (
 	DroppedMember = &Cause{"dropped member", "Change drops a member of a stored value, because the type has no field for it",
 		"unless you have removed that field on purpose, give each struct the field Rest jsontext.Value `json:\",embed\"`"}
 	NullableID = &Cause{"nullable id", "no rule of a follower can name the key of an id with a nullable type, so its value is not cached",
-		"use the plain string, number or time as the id, such as the field String of a pgtype.Text, or a pointer to it if it may be NULL"}
+		"use the plain string, number or time as the id, such as the field String of a pgtype.Text; " +
+			"in an id with several fields, use a pointer for a field that may be NULL"}
 	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so its value is not cached",
 		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
 	TimeArgument = &Cause{"time argument", "a loader of sqlcache passes a time that may come from the clock, so its value is not cached",
-		"load the expiry and compare it outside the cache, or put the rounded time into the id"}
+		"load the expiry and compare it outside the cache, or put the rounded time into the id as a time.Time; " +
+			"write a constant time into the statement"}
 	SeldomHits = &Cause{"seldom hits", "a cached query seldom hits, so it runs directly until caching pays again",
 		"none is needed; `leasectl follow explain` shows whether it could depend on fewer rows"}
 	NewTexts = &Cause{"new texts", "the statements of a loader of sqlcache seldom have the same text",
