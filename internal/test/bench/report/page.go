@@ -21,7 +21,7 @@ const (
 type section struct {
 	experiment string
 	title      string // neighbours with the same title share a heading
-	method     string
+	method     string // begins with a line break
 	write      func(*writer, *Run)
 }
 
@@ -135,7 +135,7 @@ func render(runs []*Run) string {
 			title = s.title
 			w.printf("## %s\n\n", title)
 		}
-		w.printf("`%s` (%s):\n%s\n", s.experiment, r.origin(), s.method)
+		w.printf("`%s` (%s):%s\n", s.experiment, r.origin(), s.method)
 		s.write(w, r)
 		w.endParagraph()
 	}
