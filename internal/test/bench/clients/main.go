@@ -72,7 +72,7 @@ func run(ctx context.Context, out io.Writer, o options) error {
 	// This stands for the live memory of a service, without which the collector would run hundreds of times a second.
 	defer runtime.KeepAlive(make([]byte, 64<<20))
 
-	fmt.Fprintf(out, "| call | µs of processor time | 1 caller | %d callers |\n|---|---:|---:|---:|\n", crowd)
+	fmt.Fprintf(out, "| call | µs of CPU time | 1 caller | %d callers |\n|---|---:|---:|---:|\n", crowd)
 	for _, row := range rows {
 		if !only.MatchString(row.name) {
 			continue

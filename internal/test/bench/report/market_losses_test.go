@@ -16,19 +16,18 @@ var claims = []struct {
 	words string
 	cells []string
 }{
-	{"At a steady load, its servers need less CPU time, against one node as against three.", cells(cacheTime, everyPair("steady")...)},
-	{"Its databases, which check no fence, work less in a burst,", cells(databaseTime, everyPair("a burst")...)},
-	{"a flash sale", cells(databaseTime, everyPair("a flash sale")...)},
+	{"At a steady load, the servers of its cluster need less CPU time than our three nodes.",
+		cells(cacheTime, "three nodes: steady", "durable: steady")},
+	{"Its databases, which check no fence, work less in a flash sale", cells(databaseTime, everyPair("a flash sale")...)},
 	{"or a deploy.", cells(databaseTime, everyPair("a deploy")...)},
-	{"They also work less at a steady load, if we have three nodes.", cells(databaseTime, "three nodes: steady", "durable: steady")},
-	{"If both sides load from a standby, its primary works less,",
-		cells(primaryTime, "standby: steady", "standby: a lagging replica")},
-	{"and during a lag its standby too.", cells(standbyTime, "standby: a lagging replica")},
-	{"It queries the databases less often in a flash sale,", cells(trips, everyPair("a flash sale")...)},
-	{"in a deploy,", cells(trips, everyPair("a deploy")...)},
-	{"and with loads from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
-	{"In a deploy, when copies are cold and requests wait for a core, " +
-		"its p99 is lower than that of three nodes without durable carts.", cells(slowestTime, "three nodes: a deploy")},
+	{"They also work less in a burst against one node or durable carts,", cells(databaseTime, "one node: a burst", "durable: a burst")},
+	{"at capacity against three nodes,", cells(databaseTime, "three nodes: capacity")},
+	{"and at a steady load against durable carts.", cells(databaseTime, "durable: steady")},
+	{"If both sides load from a standby that lags, its primary", cells(primaryTime, "standby: a lagging replica")},
+	{"and its standby work less.", cells(standbyTime, "standby: a lagging replica")},
+	{"It queries the databases less often in a deploy,", cells(trips, everyPair("a deploy")...)},
+	{"with loads from a standby,", cells(trips, "standby: steady", "standby: a lagging replica")},
+	{"and in a flash sale against one node.", cells(trips, "one node: a flash sale")},
 }
 
 // everyPair returns the rows of a situation, except for the pair that loads from the standby.
