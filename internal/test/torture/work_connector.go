@@ -17,8 +17,8 @@ const (
 	connectorConfirmed = "cached queries: confirmed writes of the connector"
 )
 
-// connectorWriter writes and reads through sqlcache.Connector and pgxcache.Wrap, and also writes with Update. A version is at once
-// the floor for its writer, and for all others unless the writer has counted its barrier as late.
+// connectorWriter writes and reads through sqlcache.Connector and pgxcache.Wrap, and also writes with Update. A version
+// is at once the floor for its writer, and for all others unless the writer has counted its barrier as late.
 func connectorWriter(r *run, rng *rand.Rand) func() {
 	ends := make(map[*app]*frontEnds)
 	sites := make(map[*app]http.Handler)

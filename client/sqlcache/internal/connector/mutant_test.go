@@ -30,5 +30,6 @@ func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, all *retu
 		Never(other.standIn.keyScope() != all.newest.standIn.keyScope()).Args("-test.run=Q41_")
 	mutant.New("Q41: a pool with hooks has a stand-in").In((*Conn).Return).Never(c.Hooked).Args("-test.run=Q41_")
 	mutant.New("Q42: a load takes any connection").In((*query).takeEqualConn).Never(c.keyScope() != q.conn.keyScope()).Args("-test.run=Q42_")
-	mutant.New("Q45: an update returns without a barrier").In((*Connector).AwaitUpdate).Always(isEventual(ctx)).Args("-test.run=Q45_")
+	mutant.New("Q45: an update returns without a barrier").In((*Connector).AwaitUpdate).
+		Always(isEventual(ctx)).Args("-test.run=Q45_")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 )
 
-// An Update of the connector's client writes through the pool of its fence, which the connector does not see. It gets a barrier like
-// a write through the connector, because the program would otherwise not read its own write:
+// An Update of the connector's client writes through the pool of its fence, which the connector does not see. It gets a
+// barrier like a write through the connector, because the program would otherwise not read its own write:
 //
 //	1: A's Update commits, and returns. 2: the follower has not got there. 3: A's cached query hits the old row.
 
