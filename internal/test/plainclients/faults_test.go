@@ -74,6 +74,7 @@ func (c *cluster) runFaults() {
 	}
 	for _, i := range c.rng.Perm(len(faults)) {
 		faults[i]()
+		c.RestartResting()
 		c.AwaitEven()
 		c.leasectl("moves", "--wait") // and for the backups
 		time.Sleep(lateFor + 500*time.Millisecond)

@@ -180,6 +180,27 @@ func (c *Cluster) AwaitEven() {
 	})
 }
 
+// RestartResting restarts each node cleanly that has crashed so often in a row that it leaves its shards to the others. That rest can last
+// longer than ClusterTimeout, so a test that kills nodes at random needs this step before AwaitEven. All nodes must serve.
+func (c *Cluster) RestartResting() {
+	c.t.Helper()
+	for i, p := range c.Nodes {
+		var status struct{ Crashes int }
+		c.Await(nodeID(i)+" tells its status", func() error { return p.getJSON("/api/v1/status", &status) })
+		if status.Crashes > 0 {
+			c.restart(i)
+		}
+	}
+}
+
+func (c *Cluster) restart(i int) {
+	c.t.Helper()
+	if err := c.Nodes[i].Stop(); err != nil {
+		c.t.Fatalf("%s: %v", nodeID(i), err)
+	}
+	c.Start(i)
+}
+
 // AwaitVoters waits until all nodes of a new cluster vote, about ten seconds. The number of nodes
 // must be odd and at most five.
 func (c *Cluster) AwaitVoters() {
@@ -246,11 +267,8 @@ func (c *Cluster) SetSessionTTL(ttl time.Duration) {
 		}
 		return nil
 	})
-	for i, p := range c.Nodes {
-		if err := p.Stop(); err != nil {
-			c.t.Fatalf("%s: %v", nodeID(i), err)
-		}
-		c.Start(i)
+	for i := range c.Nodes {
+		c.restart(i)
 		c.AwaitEven()
 	}
 }

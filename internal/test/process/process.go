@@ -233,22 +233,27 @@ type Overview struct {
 	}
 }
 
-// overviewLimit limits the wait for an Overview.
-const overviewLimit = 5 * time.Second
-
 // Overview returns the cluster's state by this node.
 func (p *Process) Overview() (o Overview, err error) {
+	err = p.getJSON("/api/v1/nodes", &o)
+	return o, err
+}
+
+// adminTimeout limits the wait for a reply of the admin interface.
+const adminTimeout = 5 * time.Second
+
+func (p *Process) getJSON(path string, reply any) error {
 	client := p.HTTP()
-	client.Timeout = overviewLimit
-	resp, err := client.Get(p.URL("/api/v1/nodes"))
+	client.Timeout = adminTimeout
+	resp, err := client.Get(p.URL(path))
 	if err != nil {
-		return o, err
+		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return o, fmt.Errorf("/api/v1/nodes: %s", resp.Status)
+		return fmt.Errorf("%s: %s", path, resp.Status)
 	}
-	return o, json.NewDecoder(resp.Body).Decode(&o)
+	return json.NewDecoder(resp.Body).Decode(reply)
 }
 
 // Alive reports whether the process runs.

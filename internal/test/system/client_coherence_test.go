@@ -174,6 +174,7 @@ func (r *coherenceRun) killLeader() { r.kill("leader killed", r.Leader(), leader
 func (r *coherenceRun) kill(what string, victim int, limit time.Duration) {
 	r.fault(what, limit, func() { require.NoError(r.t, r.Nodes[victim].Kill()) })
 	r.Start(victim)
+	r.RestartResting()
 	r.AwaitEven()
 }
 

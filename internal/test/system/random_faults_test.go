@@ -76,12 +76,13 @@ func (s *scenario) randomFaults(t *testing.T, lab *netlab.Lab) {
 		time.Sleep(between(0, 2500))
 	}
 	lab.Heal()
-	s.AwaitEven()
 	for i := range s.Nodes {
 		w := watchShards(s.Listen(i), all(faultShards), faultShards)
 		w.awaitAll(t, all(faultShards), patience)
 		w.end()
 	}
+	s.RestartResting()
+	s.AwaitEven()
 }
 
 // stopAfterFault stops a node that may not reach a leader yet. Such a node cannot clear its notes, says so, and ends
