@@ -180,8 +180,10 @@ func (c *Cluster) AwaitEven() {
 	})
 }
 
-// RestartResting restarts each node cleanly that has crashed so often in a row that it leaves its shards to the others. That rest can last
-// longer than ClusterTimeout, so a test that kills nodes at random needs this step before AwaitEven. All nodes must serve.
+// RestartResting ends the rest of each node that keeps crashing, by a clean restart. All nodes must serve.
+//
+// A resting node leaves its shards to the others, and may do so for longer than ClusterTimeout. So a test
+// that kills nodes at random needs this step before AwaitEven.
 func (c *Cluster) RestartResting() {
 	c.t.Helper()
 	for i, p := range c.Nodes {
