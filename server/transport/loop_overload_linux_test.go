@@ -1,8 +1,11 @@
 package transport
 
 import (
+	"io"
+	"net"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -77,6 +80,55 @@ func TestOverloadEnds(t *testing.T) {
 	peers[0].expect("END")
 }
 
+// occupyThread takes the caller's thread for the rest of the test, unless the caller is locked to that thread.
+func occupyThread(t *testing.T) {
+	occupied := make(chan struct{})
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		close(occupied)
+		<-t.Context().Done()
+	}()
+	<-occupied
+}
+
+// On a machine without an idle core, Go moves a goroutine to another thread at almost every yield.
+func TestOverloadIsFoundWhileOtherGoroutinesTakeTheThreads(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	l, _, _ := backlogged(t, overloadConns, "get k\n")
+	l.t.OverloadDelay = markAges * time.Nanosecond // any CPU time is enough for a survey
+	for range 2 * overloadSurveys {
+		l.checkOverload(0, 0)
+		occupyThread(t)
+	}
+	require.True(t, l.overload.rejects())
+
+	l.overload.slept = true
+	l.checkOverload(0, 0)
+	require.False(t, l.overload.locked, "a locked thread makes each sleep cost more")
+}
+
+func TestARunningLoopRejectsAFlood(t *testing.T) {
+	transport, addr := StartAdmitting(t, Admission{OverloadDelay: 4 * time.Millisecond}, 1, false)
+	requests := []byte(strings.Repeat("get"+strings.Repeat(" k", 100)+"\r\n", 1000))
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for range 2 * overloadConns {
+		nc, err := net.Dial("tcp", addr.String())
+		require.NoError(t, err)
+		defer nc.Close()
+		clients.Go(func() { _, _ = io.Copy(io.Discard, nc) })
+		clients.Go(func() {
+			for {
+				if _, err := nc.Write(requests); err != nil {
+					return
+				}
+			}
+		})
+	}
+	require.Eventually(t, func() bool { return transport.Counters.Shed.Load() > 0 }, time.Minute, 10*time.Millisecond)
+}
+
 func TestWhatIsNoOverload(t *testing.T) {
 	for name, c := range map[string]struct {
 		conns int
@@ -91,8 +143,7 @@ func TestWhatIsNoOverload(t *testing.T) {
 			}
 		}},
 		"time without the processor": {overloadConns, func(l *loop) {
-			runtime.LockOSThread()
-			defer runtime.UnlockOSThread()
+			defer l.overload.unlockThread()
 			for range 100 {
 				l.checkOverload(0, int64(time.Hour))
 			}
