@@ -10,6 +10,9 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bench/target"
 )
 
+// smallestLimit is the smallest --memory that leasecached accepts by default.
+const smallestLimit = 16 * mib
+
 // memory measures what an item needs beyond its key and its value: the growth of resident memory,
 // divided by the number of items. Every size gets a new server.
 func memory(ctx context.Context, b *Bench) {
@@ -40,7 +43,7 @@ func memory(ctx context.Context, b *Bench) {
 func full(ctx context.Context, b *Bench) {
 	const item = 150 // about what an item of 100 bytes needs of --memory in a full cache
 	for _, n := range b.Scale.FullItems {
-		limit := max(16*mib, int64(n)*item) // the least that leasecached accepts
+		limit := max(smallestLimit, int64(n)*item)
 		s := b.start(ctx, b.Kinds[0], target.Options{Memory: limit})
 		fill(s, load.Workload{Keys: uint32(limit / item / 4 * 5), Size: 100, Lenient: true})
 		p := report.Point{Case: report.Full, X: float64(n), Server: s.Name}
@@ -118,13 +121,14 @@ func equalRSS(ctx context.Context, b *Bench) {
 			if k.Family != target.Leasecached || least == 0 {
 				continue
 			}
-			// What leasecached uses beyond least is subtracted from its limit for the next try.
+			// What leasecached uses beyond least is subtracted from its limit for the next try. If even the smallest limit
+			// is too large, the page says so.
 			p, rss := b.replay(ctx, k, d.name, requests, least)
-			for limit, tries := least, 1; rss > least+least/200; tries++ {
+			for limit, tries := least, 1; !report.Within(float64(rss), float64(least)) && limit > smallestLimit; tries++ {
 				if tries == 8 {
 					ok(fmt.Errorf("%s: no limit keeps it within %d MiB", k.Name, least/mib))
 				}
-				limit -= (rss - least) * 9 / 8
+				limit = max(smallestLimit, limit-(rss-least)*9/8)
 				p, rss = b.replay(ctx, k, d.name, requests, limit)
 			}
 			b.add(p)

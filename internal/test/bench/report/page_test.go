@@ -114,6 +114,14 @@ func TestPageShowsEveryExperiment(t *testing.T) {
 	}
 }
 
+func TestAWorkloadWithMoreMemoryThanTheRivalIsNotCompared(t *testing.T) {
+	r := made(EqualRSS, []string{"Zipf 0.9"}, []float64{0})
+	r.Points = append(r.Points, point("Zipf 1.2", 0, "leasecached", 20<<20), point("Zipf 1.2", 0, "memcached 1.6.45", 15<<20))
+	text := render([]*Run{r})
+	require.Contains(t, text, "Over 1 workloads")
+	require.Contains(t, text, "*Zipf 1.2* is not among them: memcached 1.6.45 used 30 MiB there, and leasecached 40 MiB")
+}
+
 func TestFiguresOnThePage(t *testing.T) {
 	text := render(everything())
 	for _, want := range []string{

@@ -212,18 +212,29 @@ func pauses(w *writer, r *Run) {
 	w.printf("The collector's longest pause is %s.\n", strings.Join(longest, ", and "))
 }
 
+// Within reports whether a resident memory counts as no larger than that of a rival.
+func Within(own, rival float64) bool { return own <= rival*1.005 }
+
 func equalRSS(w *writer, r *Run) {
 	for _, s := range r.onePerRival().Servers[1:] {
 		var leads []float64
+		var tooLarge string
 		for _, c := range cases(r) {
-			if p := r.find(c, 0, s.Name); p != nil {
-				leads = append(leads, 100*(r.find(c, 0, r.Servers[0].Name).Median(Hits)-p.Median(Hits)))
+			own, rival := r.find(c, 0, r.Servers[0].Name), r.find(c, 0, s.Name)
+			switch {
+			case rival == nil:
+			case Within(own.Median(RSS), rival.Median(RSS)):
+				leads = append(leads, 100*(own.Median(Hits)-rival.Median(Hits)))
+			default:
+				tooLarge += fmt.Sprintf("The workload *%s* is not among them: %s used %s there, and leasecached %s even with its smallest limit.\n",
+					c, s.Name, size(rival.Median(RSS)), size(own.Median(RSS)))
 			}
 		}
 		if len(leads) > 0 {
 			w.printf("Over %d workloads, leasecached's hit ratio minus that of %s is %s percentage points.\n", len(leads), s.Name,
 				between(leads, func(v float64) string { return fmt.Sprintf("%+.1f", v) }))
 		}
+		w.WriteString(tooLarge)
 	}
 }
 
