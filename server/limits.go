@@ -18,7 +18,7 @@ const maxHeld = 8 << 20
 // leaseShareOf: lease state may take a sixteenth of the memory.
 const leaseShareOf = 16
 
-// processBytes is the memory that an idle server needs, most of it for the program itself. Up to 10 MiB more are resident, mostly
+// processBytes is the memory that an idle server needs, most of it for the program itself. About 10 MiB more are resident, mostly
 // pages of the program's file that only its start has read. The system drops those when it needs memory.
 const processBytes = 19 << 20
 

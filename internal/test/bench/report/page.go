@@ -60,12 +60,14 @@ Each experiment has a name, such as ` + "`headline`" + `, with which you can [re
 const footer = `## The servers
 
 [The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: CPU time, latency, memory, TLS and takeovers.
-One node mostly needs less CPU time to get and set small values. **The rivals win** with values of 100 kB, and in the sets of 1 MB.
-memcached also wins the cycle of invalidating and filling a key, and the quiet load of 200 requests a second. A very small memcached
-needs less memory than our smallest node.
-Both rivals mostly need less CPU time than three nodes that forward a plain client's requests. The Go client avoids that forwarding,
-because it knows the owners.
-That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
+One node mostly needs less CPU time to get and set small values.
+
+**The rivals win** with values of 100 kB, and in the sets of 1 MB. memcached also wins the cycle of invalidating and filling
+a key, and the quiet load of 200 requests a second. A very small memcached needs less memory than our smallest node.
+Both rivals mostly need less CPU time than three nodes that forward a plain client's requests. The Go client avoids that
+forwarding, because it knows the owners.
+
+The servers' page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
 
 ## How to run it
 

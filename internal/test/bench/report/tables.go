@@ -226,8 +226,8 @@ func equalRSS(w *writer, r *Run) {
 			case Within(own.Median(RSS), rival.Median(RSS)):
 				leads = append(leads, 100*(own.Median(Hits)-rival.Median(Hits)))
 			default:
-				tooLarge += fmt.Sprintf("The workload *%s* is not among them: %s used %s there, and leasecached %s even with its smallest limit.\n",
-					c, s.Name, size(rival.Median(RSS)), size(own.Median(RSS)))
+				tooLarge += fmt.Sprintf("The workload *%s* is not among them: %s used %s there, ", c, s.Name, size(rival.Median(RSS)))
+				tooLarge += fmt.Sprintf("and leasecached %s even with its smallest limit.\n", size(own.Median(RSS)))
 			}
 		}
 		if len(leads) > 0 {
