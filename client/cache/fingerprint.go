@@ -34,7 +34,7 @@ func (s *settings) setFingerprints(t reflect.Type, tagged bool) {
 		steps += 2
 	}
 	s.encodesBytes = f.Codec.Foreign && t == reflect.TypeFor[[]byte]()
-	if s.encodesBytes { // 0.15.0 stores them without the codec
+	if s.encodesBytes { // older stored data contains such values without the codec's encoding
 		steps += 4
 	}
 	text := f.Codec.Name + " " + typeinfo.Shape(t, f.Codec.Name)
@@ -60,8 +60,8 @@ func (s *settings) flags(fingerprint uint32) uint32 {
 	return fingerprint | reserved.FlagVersion | uint32(s.version)
 }
 
-// missingFlags is flags for a missing row. Its version moves the fingerprint, because CheckFreshness of 0.15.0 would take an entry
-// with any other bits for an old one.
+// missingFlags is flags for a missing row. In the stored format, the cache's version is mixed into the fingerprint of such an
+// entry, and has no bits of its own.
 func (s *settings) missingFlags(fingerprint uint32) uint32 {
 	if s.version != 0 {
 		fingerprint = fingerprintOf(uint64(fingerprint/lowestFingerprint) + uint64(s.version))

@@ -10,7 +10,7 @@ import (
 )
 
 // The key of an id such as pgtype.Text also spells its field Valid, as in word:ann,true. A follower names word:ann, so the value
-// would stay. Only the key of a pgtype.UUID is one that followers name too, and only since 0.17.0.
+// would stay. Only the key of a pgtype.UUID is one that followers name too.
 
 // mayBeFollowed reports whether the ids have a nullable field, and the cache may depend on a follower's rule. isCertain is false if
 // no node has sent the shard map.

@@ -108,7 +108,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: leasecached
-          image: "localhost/leasecache:0.17.0-dev"
+          image: "localhost/leasecache:0.18.0-dev"
           args:
             - --node-id=$(POD_NAME)
             - --advertise=$(POD_NAME).leasecache-nodes.$(POD_NAMESPACE).svc

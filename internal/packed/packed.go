@@ -3,7 +3,7 @@
 //
 // An exact value also has the repairs that its reader applies after decoding. It has a first byte, the length of the repairs as a
 // varint, the repairs, and the body. The first byte says whether the rest is deflated. No DEFLATE stream begins with either one, so
-// 0.15.0 loads such a value again.
+// a reader can tell an exact value from one that is merely compressed.
 package packed
 
 import (

@@ -23,8 +23,7 @@ const AnnouncementKey = "sql:schema"
 const MarkerPrefix = "sql:"
 
 // SessionPrefix begins a part that names the role and settings with which a loader has run its queries, or its build and
-// statements. No such key is
-// ever stored, so a client of 0.15.0 loads that value again.
+// statements. No value is ever stored under such a key.
 const SessionPrefix = MarkerPrefix + "="
 
 // IsAnnouncement reports whether a key may be the announcement of some namespace.

@@ -14,7 +14,7 @@ import (
 //	bits (one byte) · version, CAS, flags, last bump, expires, stale until, stored, accessed,
 //	lengths of key, tags and value (varints) · key · tags · value
 //
-// The mark of a fill stands above the client's flags, where 0.15.0 ignores it.
+// The bit that marks a fill is stored above the client's 32 bits of flags.
 //
 // Clocks of processes have no common origin, so times count from one that writer and reader agree on.
 type record struct {

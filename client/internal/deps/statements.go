@@ -16,7 +16,7 @@ import (
 // So a value names its build and its statements in a part, and counts if either of them is the reader's own. The build keeps the
 // hits of a new instance, and the statements keep those of another release or program. A value without that part counts too.
 //
-// The part has the form of a session. So a client of 0.16.0 loads such a value again, and does not look for a key.
+// In stored values, this part has the same form as the part that names a database session, so readers do not look it up as a key.
 
 const (
 	buildSeparator = "#"

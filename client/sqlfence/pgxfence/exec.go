@@ -97,7 +97,7 @@ func notSent(err error) bool {
 
 // notSentPrefixes begin the errors for notSent that have no exported type.
 var notSentPrefixes = []string{
-	"error building query ", "rewrite query failed: ", // old releases of pgx
+	"rewrite query failed: ",                                                   // a pgx.QueryRewriter, such as pgx.NamedArgs, returned an error
 	"write failed: too many parameter", "write failed: message body too large", // pgx discards the whole batch
 }
 

@@ -24,7 +24,7 @@ import (
 //     file may lag, but it is never ahead of an intact journal.
 //
 // A journal is whole if its logs continue its tables without a gap, at least up to the number in that file.
-// The commits of 0.16.0 have no numbers, so a journal that this release has written in between is whole too.
+// Stored data of 0.16.0 has commits without numbers. They do not count as a gap.
 
 // ErrBehind is wrapped by the error of Check if the journal would open in an older state than it has confirmed.
 var ErrBehind = errors.New("the journal lacks changes that it has confirmed")
@@ -32,7 +32,8 @@ var ErrBehind = errors.New("the journal lacks changes that it has confirmed")
 // ConfirmedName is the file with the number of the last commit.
 const ConfirmedName = "COMMITS"
 
-// numberKey begins a range key, which Read does not see. Nor does 0.16.0, which refuses a journal with a row that it does not know.
+// numberKey and afterNumberKey bound the range key that stores the number of the last commit.
+// Read skips range keys, so its callers see only their own rows.
 var numberKey, afterNumberKey = []byte("\xff\xff\xff\xff"), []byte("\xff\xff\xff\xff\x00")
 
 // newBatch returns the batch for the commit with a number.

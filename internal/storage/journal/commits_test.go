@@ -172,8 +172,8 @@ func TestAPowerFailureAloneIsNoDamage(t *testing.T) {
 	}
 }
 
-// writeAsLastRelease commits a row without a number, as 0.16.0 does. It checks that such a process sees only these rows.
-func writeAsLastRelease(t *testing.T, c *Config, key string, visible ...string) {
+// writeUnnumbered commits a row without a number, as 0.16.0 does. It checks that such a process sees only these rows.
+func writeUnnumbered(t *testing.T, c *Config, key string, visible ...string) {
 	db, err := pebble.Open(c.Dir, c.options(c.fs()))
 	require.NoError(t, err)
 	it, err := db.NewIter(nil)
@@ -186,11 +186,11 @@ func writeAsLastRelease(t *testing.T, c *Config, key string, visible ...string) 
 	require.NoError(t, errors.Join(it.Close(), db.Flush(), db.Set([]byte(key), nil, pebble.Sync), db.Close()))
 }
 
-func TestAJournalGoesBackAndForthBetweenReleases(t *testing.T) {
+func TestCommitsWithoutNumbersAreNoGap(t *testing.T) {
 	d := &faultyDisk{MemFS: vfs.NewCrashableMem()}
 	var keys []string
 	for _, pair := range [][2]string{{"a", "b"}, {"c", "d"}} {
-		writeAsLastRelease(t, d.config(), pair[0], keys...)
+		writeUnnumbered(t, d.config(), pair[0], keys...)
 		require.True(t, d.endsCleanly(t))
 		db, err := d.config().Open(false)
 		require.NoError(t, err)
@@ -204,10 +204,10 @@ func TestAJournalGoesBackAndForthBetweenReleases(t *testing.T) {
 }
 
 // No number can show that damage.
-func TestSchedule_D15_AHoleInTheManifestOfTheLastReleaseIsFound(t *testing.T) {
+func TestSchedule_D15_AHoleInTheManifestOfAnUnnumberedJournalIsFound(t *testing.T) {
 	d := &faultyDisk{MemFS: vfs.NewCrashableMem()}
-	writeAsLastRelease(t, d.config(), "a")
-	writeAsLastRelease(t, d.config(), "b", "a")
+	writeUnnumbered(t, d.config(), "a")
+	writeUnnumbered(t, d.config(), "b", "a")
 	name := slices.Max(d.names(t, isManifestName))
 	manifest := d.content(t, name)
 	manifest[manifestChunkHead] ^= 4
