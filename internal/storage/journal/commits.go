@@ -36,6 +36,11 @@ const ConfirmedName = "COMMITS"
 // Read skips range keys, so its callers see only their own rows.
 var numberKey, afterNumberKey = []byte("\xff\xff\xff\xff"), []byte("\xff\xff\xff\xff\x00")
 
+// flushEvery is the number of commits after which the memtable is flushed, even if it is not full.
+// Each commit adds a range key, and a flush decodes all of them at once, at about 1.5 kB each. A
+// memtable full of small commits would take over 100 MiB to flush, which Config.Memory does not cover.
+const flushEvery = 4096
+
 // newBatch returns the batch for the commit with a number.
 func newBatch(db *pebble.DB, commit uint64) *pebble.Batch {
 	batch, number := db.NewBatch(), binary.BigEndian.AppendUint64(nil, commit)

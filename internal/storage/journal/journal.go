@@ -159,6 +159,9 @@ func (d *DB) Commit() error {
 	if err == nil {
 		d.commit++
 		_ = d.noteCommit() // the file may lag
+		if d.commit%flushEvery == 0 {
+			_, err = d.db.AsyncFlush()
+		}
 	}
 	d.batch = newBatch(d.db, d.commit+1)
 	return err
