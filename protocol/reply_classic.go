@@ -84,6 +84,10 @@ const TextDurableFull = "out of memory storing object: the room for durable keys
 // TextDurableDisk follows SERVER_ERROR if a command on a durable key would need a disk that is full, fails or hangs.
 const TextDurableDisk = "cannot write durable values to the disk; nothing was changed"
 
+// TextDurableSmallDisk follows SERVER_ERROR if a disk is too small for a durable value. The reply goes on
+// to say which disk, and by how much.
+const TextDurableSmallDisk = "cannot write durable values: "
+
 // TextDurableAway follows SERVER_ERROR if the value of a durable key is only on nodes that are down.
 const TextDurableAway = "the durable values of this shard wait for a node that is down; nothing was changed"
 

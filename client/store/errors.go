@@ -27,7 +27,8 @@ var (
 	ErrFull = plain.ErrFull
 
 	// ErrDisk means that a node cannot write durable values to its disk at present, so nothing was changed. Reads still work, except
-	// for a value whose last change has failed with ErrOutcomeUnknown.
+	// for a value whose last change has failed with ErrOutcomeUnknown. If the disk is only too small, the error says by how much,
+	// and Delete still works.
 	ErrDisk = plain.ErrDisk
 
 	// ErrNotDurable means that a Store or a Lock has refused to write, because its name is not declared durable. The error has the

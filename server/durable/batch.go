@@ -1,6 +1,8 @@
 package durable
 
 import (
+	"math/bits"
+
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -19,7 +21,30 @@ const (
 const (
 	isCrowded = 1 << iota
 	isStuck   // its disk
+	isStalled // its journal has no space for writes until a compaction has finished
+	// isExhausted means that its journal has no space for writes, and cannot be compacted.
+	isExhausted
+
+	// The remaining four bits say by how much the receiver's disk is too small: n means at most 2ⁿ MiB,
+	// and 0 that it is large enough. The largest n stands for any greater amount too.
+	shortfallShift   = iota
+	maxShortfallCode = 15
 )
+
+func encodeShortfall(bytes int64) byte {
+	if bytes == 0 {
+		return 0
+	}
+	code := max(bits.Len64(uint64(bytes-1)/mebibyte), 1)
+	return byte(min(code, maxShortfallCode)) << shortfallShift
+}
+
+func decodeShortfall(state byte) int64 {
+	if code := state >> shortfallShift; code > 0 {
+		return mebibyte << code
+	}
+	return 0
+}
 
 // appendSection appends as many records as fit, and sets p.keys. The shard is locked.
 func (p *part) appendSection(b []byte, now int64) []byte {
@@ -94,8 +119,11 @@ func (d *Store) receive(batch []byte) (result []byte, wait Wait) {
 	return result, wait
 }
 
+// state returns the byte that tells an owner what this node can take as a receiver.
 func (d *Store) state() byte {
-	return bit(isCrowded, d.room.crowded()) | bit(isStuck, d.journal.isStuck())
+	budget, shortfall := d.volume.budget.Load(), d.volume.shortfall()
+	return bit(isCrowded, d.room.crowded() || shortfall > 0) | bit(isStuck, d.journal.isStuck()) |
+		bit(isStalled, budget.Stalled()) | bit(isExhausted, budget.Exhausted()) | encodeShortfall(shortfall)
 }
 
 // receive applies one shard's section of a batch to its backup, and reports whether it has done so. It does not need a role, because

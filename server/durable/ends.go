@@ -28,6 +28,13 @@ func (s *Shard) changeHead(r record, it *lease.Item, now int64) {
 	r[atBits] |= flags | bit(bitEndLags, r.end() != formerEnd)
 }
 
+// acceptHead charges a record to the disk budget if its new head makes the journal write it again.
+func (s *Shard) acceptHead(r record) {
+	if r != nil && r[atBits]&bitLogged == 0 {
+		s.store.volume.accept(r.rowSize())
+	}
+}
+
 // isSmallExtension reports whether a new end is no earlier than the former one, and in the same period. A period is the largest
 // power of two within the permitted lag. So many small extensions cannot add up to more, and nobody has to remember the end in the
 // journal. Each key has its own periods, or all sessions would be written at the same moment.

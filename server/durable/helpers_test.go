@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/internal/storage/diskbudget"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -75,6 +76,7 @@ func withNodes(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 		for _, n := range nodes {
 			defer n.Stop()
 			defer n.disk.hangs.Store(false)
+			defer n.disk.budget.Store(nil)
 		}
 		test(t, nodes[0], nodes[1], nodes[2])
 	})
@@ -135,7 +137,8 @@ type memoryDisk struct {
 	written atomic.Int64 // bytes of values
 	pending []func()
 
-	rowBytes, limit atomic.Int64 // of the last Shrink
+	budget          atomic.Pointer[diskbudget.Budget] // what Budget returns; nil is plenty of space
+	rowBytes, limit atomic.Int64                      // of the last Budget and the last Shrink
 
 	mu   sync.Mutex
 	rows map[string][]byte
@@ -168,10 +171,15 @@ func (d *memoryDisk) Commit() error {
 	return nil
 }
 
-func (d *memoryDisk) Shrink(rowBytes, limit int64) {
+func (d *memoryDisk) Budget(rowBytes int64) diskbudget.Budget {
 	d.rowBytes.Store(rowBytes)
-	d.limit.Store(limit)
+	if b := d.budget.Load(); b != nil {
+		return *b
+	}
+	return diskbudget.Budget{Volume: 1 << 40, Spare: 1 << 40}
 }
+
+func (d *memoryDisk) Shrink(limit int64) { d.limit.Store(limit) }
 
 func (d *memoryDisk) Close() error { return nil }
 

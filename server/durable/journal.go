@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/storage/diskbudget"
 )
 
 // The journal has each shard as it was in memory at some moment, whatever this node's role for it. Nothing is confirmed, to a
@@ -20,8 +22,11 @@ type Disk interface {
 	// Commit returns when the changes since the last one are synced. After a crash, the disk has all of them or none.
 	// It repeats a write that fails, and tells Store.NoteDisk. An error is final.
 	Commit() error
-	// Shrink gives disk space back in the background if the files take more than limit bytes. The rows need about rowBytes.
-	Shrink(rowBytes, limit int64)
+	// Budget measures the volume, and returns how much may be written while the live rows take rowBytes.
+	// It starts a compaction in the background if space is getting short.
+	Budget(rowBytes int64) diskbudget.Budget
+	// Shrink gives disk space back in the background if the files take more than limit bytes.
+	Shrink(limit int64)
 	Close() error
 }
 
@@ -111,13 +116,17 @@ func (d *Store) NoteSync() {
 	}
 }
 
-// DiskError returns why the journal takes no changes at present, or nil.
+// DiskError returns why the journal refuses changes at present, or nil. The error is a [*SmallDiskError] if
+// the disk works, but is too small for the values.
 func (d *Store) DiskError() error {
 	if err := d.journal.failure.Load(); err != nil {
 		return *err
 	}
 	if d.journal.isStuck() {
 		return errHangs
+	}
+	if shortfall := d.volume.shortfallForShare(); shortfall > 0 {
+		return &SmallDiskError{Shortfall: shortfall}
 	}
 	return nil
 }
@@ -191,14 +200,18 @@ func (d *Store) writeJournal(files Files) (isIdle bool) {
 	}
 	shrinkCheck := time.NewTicker(shrinkCheckEvery)
 	defer shrinkCheck.Stop()
-	w := journalWriter{disk: disk, journal: j}
+	w := journalWriter{disk: disk, journal: j, volume: &d.volume}
+	w.measure()
+	defer d.volume.forget()
 	var err error
 	for isLast := false; !isLast && !isIdle && err == nil; {
 		j.busy.Store(0)
 		select {
 		case <-j.wake:
+		case <-d.volume.nextCheck():
 		case <-shrinkCheck.C:
-			disk.Shrink(d.diskSpace())
+			w.measure()
+			disk.Shrink(d.fileLimit())
 		case <-j.closing:
 			isLast = true
 		}

@@ -15,19 +15,25 @@ import (
 //	shard (u32, big-endian) · key  the record, with its times by the wall clock
 const rowHead = 4
 
-// diskSpace returns about how many bytes the rows of all values need on the disk, and how many the files may take before they
-// are rewritten. That limit is twice the values, unless the values are so small that their rows alone would pass it.
-func (d *Store) diskSpace() (rowBytes, limit int64) {
-	const perRow, slack = 64, 16 << 20
+// rowSize returns about how many bytes a record takes in the journal. The key is stored twice, because
+// the record repeats it.
+func (r record) rowSize() int64 {
+	const perRow = 64
+	return int64(len(r.value()) + 2*len(r.key()) + perRow)
+}
+
+// fileLimit returns how many bytes the journal's files may take before they are rewritten. That is
+// twice the values, unless the values are so small that their rows alone would exceed it.
+func (d *Store) fileLimit() int64 {
+	const slack = 16 << 20
 	var valueBytes int64
 	d.each(func(s *Shard) {
 		for i := range s.spaces {
-			in := &s.spaces[i]
-			valueBytes += in.valueBytes
-			rowBytes += in.valueBytes + 2*in.keyBytes + perRow*int64(in.len()) // the record repeats the key
+			valueBytes += s.spaces[i].valueBytes
 		}
 	})
-	return rowBytes, max(2*valueBytes, rowBytes+rowBytes/8) + slack
+	rowBytes := d.volume.rowBytes.Load()
+	return max(2*valueBytes, rowBytes+rowBytes/8) + slack
 }
 
 // logging is the part of a Shard that the journal lacks.
@@ -92,15 +98,19 @@ const commitBytes = 1 << 20
 type journalWriter struct {
 	disk    Disk
 	journal *journal
+	volume  *volume
 
 	dirty      []*Shard
-	bytes      int // of the next commit
+	bytes      int   // of the next commit
+	unmeasured int   // the bytes that were committed since the last call of measure
+	committed  int64 // the part of volume.accepted that is known to be on the disk
 	key, value []byte
 }
 
 // round commits the shards that have changed.
 func (w *journalWriter) round() error {
 	j := w.journal
+	accepted := w.volume.accepted.Load()
 	j.mu.Lock()
 	done := j.next
 	w.dirty, j.dirty, j.next = j.dirty, w.dirty[:0], make(chan struct{})
@@ -123,9 +133,34 @@ func (w *journalWriter) round() error {
 			s.mu.Unlock()
 		}
 		rest = rest[n:]
+		if w.unmeasured += w.bytes; w.unmeasured >= commitBytes {
+			w.measure()
+		}
 	}
 	close(done)
+	w.committed = accepted
+	if w.volume.isLimiting() {
+		w.measure()
+	}
 	return nil
+}
+
+// measure renews the budget of the volume.
+//
+// If the budget is overdrawn, measure blocks until the running compaction has made room, which looks
+// like a slow disk to everybody else. That is the last resort, for writes that [Shard.AdmitWrite] did
+// not hold back, such as the changes that another node has accepted for a backup here.
+func (w *journalWriter) measure() {
+	w.unmeasured = 0
+	w.journal.busy.Store(1)
+	for {
+		budget := w.disk.Budget(w.volume.rowBytes.Load())
+		w.volume.setBudget(budget, w.committed)
+		if !budget.Overdrawn() {
+			return
+		}
+		time.Sleep(stalledCheckEvery)
+	}
 }
 
 func (w *journalWriter) add(s *Shard) {

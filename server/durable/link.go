@@ -43,6 +43,11 @@ type link struct {
 	silent, crowded, stuck atomic.Bool
 	lastSilent             atomic.Pointer[time.Time]
 
+	// The receiver's disk space, as of its last reply.
+	stall     stall
+	exhausted atomic.Bool
+	shortfall atomic.Int64
+
 	mu             sync.Mutex // the innermost lock
 	changes, fills []part
 
@@ -129,7 +134,8 @@ func (l *link) next(fillsFirst bool) (p part, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := &l.changes
-	if (len(l.changes) == 0 || fillsFirst && len(l.fills) > 0) && !l.crowded.Load() && l.filling < maxFilling {
+	mayFill := !l.crowded.Load() && !l.stall.isActive() && l.filling < maxFilling
+	if mayFill && (len(l.changes) == 0 || fillsFirst && len(l.fills) > 0) {
 		queue = &l.fills
 	}
 	if len(*queue) == 0 {
@@ -150,7 +156,7 @@ func (l *link) run() {
 			pace.Reset(wait)
 			paceDue = pace.C
 		}
-		if l.underWay > 0 || l.paused {
+		if l.underWay > 0 || l.paused || l.stall.isActive() {
 			lookDue = looks.C
 		}
 		select {
@@ -269,6 +275,9 @@ func (l *link) finish(b *batch) {
 	l.report(&l.silent, false)
 	l.report(&l.crowded, b.reply[0]&isCrowded != 0)
 	l.report(&l.stuck, b.reply[0]&isStuck != 0)
+	l.shortfall.Store(decodeShortfall(b.reply[0]))
+	l.exhausted.Store(b.reply[0]&isExhausted != 0)
+	l.stall.set(b.reply[0]&isStalled != 0)
 	for i, p := range b.parts {
 		l.settle(p, b.reply[1+i] == 1)
 	}
@@ -307,12 +316,13 @@ func (l *link) look() {
 	l.looks++
 	if l.looks >= silentLooks {
 		l.noteSilence()
-	} else if l.looks >= probeLooks && l.underWay > 0 {
+	} else if l.looks >= probeLooks && l.underWay > 0 || l.stall.isActive() {
 		l.probe()
 	}
 }
 
 func (l *link) noteSilence() {
+	l.stall.set(false) // writers now wait for another backup instead
 	l.lastSilent.Store(new(time.Now()))
 	l.report(&l.silent, true)
 }

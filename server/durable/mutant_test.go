@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"github.com/leasecache/leasecache/internal/storage/diskbudget"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -9,6 +10,7 @@ import (
 // The mutants of this package; `make mutants` runs them.
 func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declaration, epoch shard.Epoch,
 	n, offset, period uint64, i, old int, b []byte, rec record, end, from, to int64, w *journalWriter, it *lease.Item, before lease.Item,
+	budget diskbudget.Budget,
 ) {
 	mutant.New("D1: values stay under another id").In((*Shard).relabel).Always(s.id == n)
 	mutant.New("D1: a lagging state drops newer values").In((*Store).Assume).Never(s.id > r.Index)
@@ -39,4 +41,7 @@ func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declarati
 	mutant.New("D14: small extensions add up").In(isSmallExtension).Always((uint64(from)+offset)/period == (uint64(to)+offset)/period)
 	mutant.New("D14: the end of a lock lags").In((*Shard).changeHead).Always(rec.isLarge())
 	mutant.New("D14: a new version is not written").In((*Shard).changeHead).Always(it.Version == before.Version)
+	mutant.New("D16: writes between two measurements are unlimited").In((*Shard).write).Skip(s.store.volume.accept)
+	mutant.New("D16: commits use the space of a running compaction").In((*journalWriter).measure).Always(!budget.Overdrawn())
+	mutant.New("D16: an emptied node forgets its share").In((*Shard).relabel).Skip(s.store.volume.rememberShare)
 }

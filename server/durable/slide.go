@@ -11,7 +11,7 @@ import (
 // slideJitter is how much such a read may shorten a life, because the commands of two connections may read the clock in any order.
 const slideJitter = int64(time.Second)
 
-// AdmitSlide is AdmitChange for a read that gives a key a new end; 0 is never. EndCommand must follow it.
+// AdmitSlide is AdmitWrite for a read that gives a key a new end; 0 is never. EndCommand must follow it.
 func (s *Shard) AdmitSlide(key []byte, now, expires int64) error {
 	if expires == 0 {
 		expires = math.MaxInt64
@@ -21,7 +21,7 @@ func (s *Shard) AdmitSlide(key []byte, now, expires int64) error {
 	if s.slides {
 		return nil
 	}
-	return s.AdmitChange()
+	return s.AdmitWrite()
 }
 
 // EndCommand ends the effect of AdmitSlide.
@@ -40,6 +40,9 @@ func (s *Shard) noteSlide(key []byte) {
 // passSlidesOn makes a change of each key that no reply waits for.
 func (s *Shard) passSlidesOn() {
 	for key := range s.slid {
+		if s.Covers([]byte(key)) { // its prefix may have been removed
+			s.acceptHead(s.record([]byte(key)))
+		}
 		s.addChange([]byte(key))
 	}
 	s.slid = nil

@@ -15,7 +15,8 @@ type space struct {
 	bytes    int64                // of memory
 	firstEnd int64                // no record expires earlier
 
-	keyBytes, valueBytes int64 // the sums of their lengths
+	valueBytes int64 // the total length of the values
+	rowBytes   int64 // the total size of the records in the journal
 }
 
 // Place is the high half of a key's hash, or EndPlace.
@@ -103,7 +104,7 @@ func (in *space) remove(key []byte) record {
 func (in *space) count(r record, sign int64) {
 	if r != nil {
 		in.bytes += sign * r.cost()
-		in.keyBytes += sign * int64(len(r.key()))
+		in.rowBytes += sign * r.rowSize()
 		in.valueBytes += sign * int64(len(r.value()))
 	}
 }

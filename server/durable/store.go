@@ -37,6 +37,7 @@ type Store struct {
 	shards   []Shard
 	room     room
 	journal  journal
+	volume   volume
 	declared atomic.Pointer[shard.Declaration]
 	session  atomic.Uint64 // for which batches are accepted; 0 is none
 	patience atomic.Int64  // how long a reply may wait
@@ -55,6 +56,7 @@ func New(c Config) *Store {
 		room: room{memory: c.Memory, grown: make(chan struct{}, 1), pages: newPages()},
 	}
 	d.journal.init()
+	d.volume.init(d.journal.wake)
 	d.declared.Store(new(shard.Declaration))
 	for id := range shard.ID(c.Shards) {
 		d.shards[id] = Shard{store: d, number: id, mu: c.Lock(id), declared: d.declared.Load()}

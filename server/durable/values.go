@@ -73,8 +73,7 @@ func (s *Shard) AdmitRead(key []byte) error {
 	return nil
 }
 
-// AdmitChange returns ErrDisk if a change could not be confirmed. Call it before each command that may change a value. It returns
-// ErrDisk if the change could not be confirmed.
+// AdmitChange returns ErrDisk if a change could not be confirmed. Call it before each command that may change a value.
 func (s *Shard) AdmitChange() error {
 	if s.store.journal.isStuck() || s.lacksBackup() {
 		return ErrDisk
@@ -150,9 +149,10 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 		return ErrTooLarge
 	case s.store.journal.isStuck(): // an adoption has no AdmitChange
 		return ErrDisk
-	case atKey+len(key)+len(it.Value) > cap(old) && s.lacksRoom():
-		return ErrFull
 	default:
+		if err := s.checkCapacity(atKey+len(key)+len(it.Value) > cap(old)); err != nil {
+			return err
+		}
 		keepCreation(old, &it)
 		sameBytes := old != nil && bytes.Equal(old.value(), it.Value)
 		r := s.write(old, key, &it)
@@ -161,6 +161,18 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 		if !sameBytes {
 			little.PutUint64(r[atWritten:], r.change())
 		}
+	}
+	return nil
+}
+
+// checkCapacity returns an error if this node or the shard's backup lacks the memory or the disk space
+// for a value. grows says whether the value needs more space than the one that it replaces.
+func (s *Shard) checkCapacity(grows bool) error {
+	if err := s.checkDiskSpace(grows); err != nil {
+		return err
+	}
+	if grows && s.lacksRoom() {
+		return ErrFull
 	}
 	return nil
 }
@@ -185,6 +197,7 @@ func (s *Shard) Update(_ uint64, key []byte, it lease.Item) bool {
 	if s.slides {
 		s.noteSlide(key)
 	} else {
+		s.acceptHead(r)
 		s.noteChange(r)
 		s.awaitSync(r.change())
 	}
@@ -232,6 +245,7 @@ func (s *Shard) write(old record, key []byte, it *lease.Item) record {
 	if size == len(old) {
 		copy(old.value(), it.Value)
 		s.writeHead(old, it)
+		s.store.volume.accept(old.rowSize())
 		return old
 	}
 	var r record
@@ -247,6 +261,7 @@ func (s *Shard) write(old record, key []byte, it *lease.Item) record {
 	copy(r.value(), it.Value)
 	r.setHead(it)
 	s.insert(s.spaceOf(key), r)
+	s.store.volume.accept(r.rowSize())
 	return r
 }
 
@@ -258,12 +273,13 @@ func (s *Shard) writeHead(r record, it *lease.Item) {
 
 // insert frees the record that r replaces, unless r has its memory.
 func (s *Shard) insert(in *space, r record) {
-	before := in.bytes
+	before, rowsBefore := in.bytes, in.rowBytes
 	s.recent = r
 	if old := in.put(r); old != nil && &old[0] != &r[0] {
 		s.store.room.pages.free(old)
 	}
 	s.store.room.add(in.bytes - before)
+	s.store.volume.rowBytes.Add(in.rowBytes - rowsBefore)
 }
 
 // erase returns the record that it has removed, or nil.
@@ -273,6 +289,7 @@ func (s *Shard) erase(key []byte) record {
 	s.recent = nil
 	r := in.remove(key)
 	if r != nil {
+		s.store.volume.deleteRow(r.rowSize())
 		s.store.room.pages.free(r)
 		s.store.room.add(in.bytes - before)
 	}
@@ -285,6 +302,7 @@ func (s *Shard) drop(in *space) {
 		s.store.room.pages.free(r)
 	}
 	s.store.room.add(-in.bytes)
+	s.store.volume.rowBytes.Add(-in.rowBytes)
 	*in, s.recent = space{}, nil
 }
 
@@ -303,6 +321,7 @@ func (s *Shard) apply(records []byte, now int64) bool {
 			s.write(old, w.key, &w.item)
 		case old != nil:
 			s.changeHead(old, &w.item, s.store.Clock())
+			s.acceptHead(old)
 		default:
 			return false
 		}
@@ -320,6 +339,9 @@ func (s *Shard) relabel(id uint64) {
 	s.id, s.rewrites, s.slid = id, true, nil
 	s.logLabel()
 	for i := range s.spaces {
+		if s.spaces[i].len() > 0 {
+			s.store.volume.rememberShare()
+		}
 		s.drop(&s.spaces[i])
 	}
 }

@@ -103,7 +103,7 @@ func (s *localShard) admitTouch(now int64, key []byte, expires int64, slides boo
 	case slides:
 		return s.durable.AdmitSlide(key, now, expires)
 	}
-	return s.durable.AdmitChange()
+	return s.durable.AdmitWrite()
 }
 
 // tableOf returns the table for a plain command. A value that cannot be adopted stays an ordinary one.

@@ -99,8 +99,10 @@ func (n *Node) watchJournal(failed bool) (fails bool) {
 	}
 	err := n.backups.DiskError()
 	switch {
+	case err != nil && !n.restsForJournal() && len(n.others()) == 0:
+		n.cfg.Logger.Error("cannot write durable values", "error", err)
 	case err != nil && !n.restsForJournal():
-		n.cfg.Logger.Error("cannot write durable values; their changes are refused, and other nodes get the shards of this one", "error", err)
+		n.cfg.Logger.Error("cannot write durable values, so other nodes get the shards of this one", "error", err)
 	case err == nil && failed:
 		n.cfg.Logger.Info("the disk takes durable values again")
 	}

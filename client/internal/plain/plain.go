@@ -135,6 +135,8 @@ func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, 
 	switch {
 	case rep.Text == protocol.TextDurableDisk:
 		err = ErrDisk
+	case strings.HasPrefix(rep.Text, protocol.TextDurableSmallDisk):
+		err = fmt.Errorf("%w: %s", ErrDisk, strings.TrimPrefix(rep.Text, protocol.TextDurableSmallDisk))
 	case rep.Text == protocol.TextDurableAway:
 		err = fmt.Errorf("%w: %w", routing.ErrUnavailable, err)
 	case err == nil, reads:

@@ -2,7 +2,7 @@
 //
 // Pebble ends the process after such a failure, but a node must go on serving its cached rows. So a write that fails is repeated
 // until it succeeds, and to Pebble a full disk looks like a slow one. The package also finds damage that Pebble
-// overlooks, and gives the disk space of deleted rows back.
+// overlooks, gives the disk space of deleted rows back, and tells its caller how much it may write without filling the disk.
 package journal
 
 import (
@@ -14,6 +14,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/storage/diskbudget"
 )
 
 const mebibyte = 1 << 20
@@ -55,7 +58,7 @@ func (c *Config) options(files vfs.FS) *pebble.Options {
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(pebble.DataCorruptionInfo) {}, // the default ends the process; the read or compaction fails anyway
 			BackgroundError: func(err error) {
-				if !errors.Is(err, errClosing) {
+				if !errors.Is(err, errClosing) && !errors.Is(err, errNoRoomToCompact) {
 					c.Log.Error("cannot compact the journal", "error", err.Error()) // without its stack
 				}
 			},
@@ -99,6 +102,8 @@ type DB struct {
 	confirmed vfs.File      // see ConfirmedName
 
 	shrinker shrinker
+	budget   diskbudget.Budget // the last one that Budget computed
+	stallLog loglimit.Limiter
 }
 
 // Open opens the journal, or creates it in an empty directory if isNew. From then on, its present state counts as whole.

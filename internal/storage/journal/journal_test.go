@@ -23,7 +23,7 @@ import (
 type faultyDisk struct {
 	*vfs.MemFS
 	full, syncsFail  atomic.Bool
-	nearlyFull       atomic.Bool // it says so, but takes all writes
+	capacity         atomic.Int64 // in bytes; 0 is unlimited
 	tableSyncsToFail atomic.Int32
 	trouble          atomic.Pointer[error]
 }
@@ -49,7 +49,7 @@ func (d *faultyDisk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vf
 }
 
 func (f *faultyFile) WriteAt(b []byte, at int64) (int, error) {
-	if f.disk.full.Load() {
+	if f.disk.full.Load() || !f.fits(at+int64(len(b))) {
 		return 0, syscall.ENOSPC
 	}
 	f.dirty = append(f.dirty, [2]int64{at, int64(len(b))})

@@ -19,6 +19,9 @@ type patientFS struct {
 	synced  func()
 	closing atomic.Bool
 
+	// refusesCompaction makes compactions fail, because the volume has no room for their output.
+	refusesCompaction atomic.Bool
+
 	newestLog atomic.Pointer[string] // its name, without the directory
 
 	mu      sync.Mutex
@@ -53,9 +56,6 @@ func (p *patientFS) open(name string, try func() (vfs.File, error)) (vfs.File, e
 		f, err = try()
 		return err
 	})
-	if isTableName(name) {
-		return &tableFile{File: f, fs: p}, nil
-	}
 	file := &patientFile{File: f, fs: p, isLog: isLogName(name)}
 	if file.isLog {
 		p.newestLog.Store(new(p.PathBase(name)))
@@ -65,6 +65,9 @@ func (p *patientFS) open(name string, try func() (vfs.File, error)) (vfs.File, e
 }
 
 func (p *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if isTableName(name) {
+		return p.createTable(name, c)
+	}
 	return p.open(name, func() (vfs.File, error) { return p.FS.Create(name, c) })
 }
 

@@ -15,58 +15,71 @@ import (
 // Pebble compacts only as new writes arrive, and keeps its logs for reuse. So without Shrink, deleted rows keep their disk space.
 
 const (
-	// After shrinking, a journal rests for restFactor times as long as that has taken, but at most for longestRest.
+	// After a shrink, Shrink does nothing for restFactor times as long as the shrink took, but at most
+	// for longestRest.
 	restFactor  = 10
 	longestRest = 2 * time.Minute
+
+	// retryShrinkAfter keeps Budget from repeating a failed shrink in a tight loop.
+	retryShrinkAfter = time.Second
 )
 
-// shrinker is the part of a DB that runs in the background.
+// shrinker is the state of the background goroutine that gives disk space back.
 type shrinker struct {
-	ctx     context.Context // ends with Close
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	busy atomic.Bool   // it works or rests
-	next atomic.Uint64 // the first commit that it has not dealt with
+	// isRunning is set while the goroutine runs. The goroutine owns the fields below for that time, and
+	// the DB's caller owns them otherwise.
+	isRunning  atomic.Bool
+	nextCommit uint64    // the first commit that no successful shrink has covered
+	restUntil  time.Time // see restFactor
 }
 
-// Shrink rewrites the files of the journal in the background if they take more than limit bytes. rowBytes is about the size of
-// the present rows. Call it every few seconds; it does nothing unless there was a commit since it last succeeded.
-func (d *DB) Shrink(rowBytes, limit int64) {
-	s, commit := &d.shrinker, d.commit
-	if commit < s.next.Load() || s.busy.Swap(true) {
-		return
+// Shrink rewrites the files of the journal in the background if they take more than limit bytes, and if
+// the last [DB.Budget] found room for that. Call it every few seconds.
+func (d *DB) Shrink(limit int64) {
+	if s := &d.shrinker; d.budget.CanShrink && !s.isRunning.Load() && !time.Now().Before(s.restUntil) {
+		d.startShrink(limit)
 	}
-	s.running.Go(func() {
-		defer s.busy.Store(false)
-		began := time.Now()
-		isDone, err := d.shrink(s.ctx, rowBytes, limit)
-		if err != nil && s.ctx.Err() == nil {
-			d.config.Log.Warn("cannot give the journal's disk space back", "error", err.Error()) // without its stack
-		}
-		if isDone {
-			s.next.Store(commit + 1)
-		}
-		_ = nap.Sleep(s.ctx, min(restFactor*time.Since(began), longestRest))
-	})
 }
 
-// shrink replaces logs and compacts until the files are within the limit. isDone is false if it should be repeated.
-func (d *DB) shrink(ctx context.Context, rowBytes, limit int64) (isDone bool, err error) {
+// startShrink runs shrink in the background, and reports whether it has started it. It does nothing if
+// a shrink is running, or if there was no commit since the last one.
+func (d *DB) startShrink(limit int64) bool {
+	s, commit := &d.shrinker, d.commit
+	if s.isRunning.Load() || commit < s.nextCommit {
+		return false
+	}
+	s.isRunning.Store(true)
+	s.running.Go(func() {
+		defer s.isRunning.Store(false)
+		start := time.Now()
+		switch err := d.shrink(s.ctx, limit); {
+		case err == nil:
+			s.nextCommit = commit + 1
+		case s.ctx.Err() == nil:
+			d.config.Log.Warn("cannot give the journal's disk space back", "error", err.Error()) // without its stack
+			_ = nap.Sleep(s.ctx, retryShrinkAfter)
+		}
+		s.restUntil = time.Now().Add(min(restFactor*time.Since(start), longestRest))
+	})
+	return true
+}
+
+// shrink replaces the logs and compacts the tables. It stops early once the files take at most limit bytes.
+func (d *DB) shrink(ctx context.Context, limit int64) error {
 	// The first new log reuses a file, which may be large. The second one finds none to reuse.
 	for _, step := range []func(context.Context) error{d.replaceLogs, d.replaceLogs, d.compact} {
-		size, err := d.config.size()
-		if err != nil || size <= limit {
-			return err == nil, err
-		}
-		if !d.config.hasRoomFor(rowBytes + d.config.tableSize()) { // a full disk would stop the commits
-			return false, nil
+		if size, _ := d.config.fileSizes(); size <= limit {
+			return nil
 		}
 		if err := step(ctx); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // replaceLogs begins a new log, moves the rows of all older logs into a table, and deletes these logs.
@@ -95,20 +108,3 @@ func (d *DB) replaceLogs(ctx context.Context) error {
 
 // compact rewrites all tables without their deleted and replaced rows.
 func (d *DB) compact(ctx context.Context) error { return d.db.Compact(ctx, nil, afterNumberKey, true) }
-
-// size returns the bytes of all files.
-func (c *Config) size() (bytes int64, err error) {
-	names, err := c.fs().List(c.Dir)
-	for _, name := range names {
-		if info, err := c.fs().Stat(c.path(name)); err == nil { // otherwise it has just been deleted
-			bytes += info.Size()
-		}
-	}
-	return bytes, err
-}
-
-// hasRoomFor reports whether the disk has so many free bytes, or does not tell.
-func (c *Config) hasRoomFor(bytes int64) bool {
-	usage, err := c.fs().GetDiskUsage(c.Dir)
-	return err != nil || usage.AvailBytes >= uint64(bytes)
-}

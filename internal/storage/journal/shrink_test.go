@@ -10,11 +10,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (d *faultyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	if d.nearlyFull.Load() {
-		return vfs.DiskUsage{AvailBytes: 1000}, nil
+func (d *faultyDisk) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
+	capacity := d.capacity.Load()
+	if capacity == 0 {
+		return vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}, nil
 	}
-	return vfs.DiskUsage{AvailBytes: 1 << 40}, nil
+	used, _ := (&Config{Dir: dir, files: d}).fileSizes()
+	return vfs.DiskUsage{AvailBytes: uint64(max(capacity-used, 0)), TotalBytes: uint64(capacity)}, nil
+}
+
+// fits reports whether the disk has room for the file to reach a size.
+func (f *faultyFile) fits(size int64) bool {
+	info, err := f.Stat()
+	usage, _ := f.disk.GetDiskUsage("journal")
+	return err != nil || size-info.Size() <= int64(usage.AvailBytes)
+}
+
+// leaveFree limits the disk to what it holds now, plus some bytes.
+func (d *faultyDisk) leaveFree(bytes int64) {
+	used, _ := d.config().fileSizes()
+	d.capacity.Store(used + bytes)
 }
 
 // withDeletedRows returns a journal in which 10 of 300 rows of 100 kB are left.
@@ -42,9 +57,10 @@ func withDeletedRows(t *testing.T, nodeMemory int64) (*faultyDisk, *DB, map[stri
 
 func awaitSize(t *testing.T, db *DB, limit int64) {
 	require.Eventually(t, func() bool {
-		db.Shrink(1_000_000, limit)
-		size, err := db.config.size()
-		return err == nil && size <= limit
+		db.Budget(1_000_000)
+		db.Shrink(limit)
+		size, _ := db.config.fileSizes()
+		return size <= limit
 	}, time.Minute, 10*time.Millisecond)
 }
 
@@ -64,23 +80,21 @@ func TestShrinkGivesTheSpaceOfDeletedRowsBack(t *testing.T) {
 }
 
 func TestShrinkDoesNotFillTheDisk(t *testing.T) {
-	d, db, _ := withDeletedRows(t, 0)
-	d.nearlyFull.Store(true)
+	d, db, _ := withDeletedRows(t, 1<<30)
+	d.leaveFree(1000)
 	log := *db.files.newestLog.Load()
-	isDone, err := db.shrink(t.Context(), 1_000_000, 2_000_000)
-	require.NoError(t, err)
-	require.False(t, isDone)
+	require.False(t, db.Budget(1_000_000).CanShrink)
+	db.Shrink(2_000_000)
+	db.shrinker.running.Wait()
 	require.Equal(t, log, *db.files.newestLog.Load())
 
-	d.nearlyFull.Store(false)
+	d.capacity.Store(0)
 	awaitSize(t, db, 2_000_000)
 }
 
 func TestAJournalWithinItsLimitIsNotRewritten(t *testing.T) {
 	_, db, _ := withDeletedRows(t, 0)
 	log := *db.files.newestLog.Load()
-	isDone, err := db.shrink(t.Context(), 1_000_000, 1<<30)
-	require.NoError(t, err)
-	require.True(t, isDone)
+	require.NoError(t, db.shrink(t.Context(), 1<<30))
 	require.Equal(t, log, *db.files.newestLog.Load())
 }

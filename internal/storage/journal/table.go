@@ -2,32 +2,83 @@ package journal
 
 import (
 	"errors"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// errClosing ends the writing of a table, for which a close would wait.
-var errClosing = errors.New("the journal is being closed")
+// These errors make Pebble abandon a table, and delete what it has written of it.
+var (
+	errClosing         = errors.New("the journal is being closed") // Close would wait for the table
+	errNoRoomToCompact = errors.New("the disk has no room for a compaction")
+)
+
+// compactionCategory is the category with which Pebble creates the output of a compaction.
+const compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
 
 // tableFile is the one kind of file that may fail. Pebble then writes another, because the logs or older tables have its rows. So
 // its bytes need not be kept for a failed sync.
 type tableFile struct {
 	vfs.File
-	fs      *patientFS
-	written int64
+	fs           *patientFS
+	isCompaction bool // the table is the output of a compaction, and not of a flush
+	written      int64
+}
+
+func (p *patientFS) createTable(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f := &tableFile{fs: p, isCompaction: category == compactionCategory}
+	err := f.retry(func() (err error) {
+		f.File, err = p.FS.Create(name, category)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
 }
 
 func (f *tableFile) Write(b []byte) (int, error) {
 	if f.fs.closing.Load() {
 		return 0, errClosing
 	}
-	f.fs.repeat(func() error {
+	err := f.retry(func() error {
 		_, err := f.File.WriteAt(b, f.written)
 		return err
 	})
+	if err != nil {
+		return 0, err
+	}
 	f.written += int64(len(b))
 	return len(b), nil
+}
+
+// retry calls write until it succeeds, as for all other files, except that a compaction gives up if the
+// disk has no room for it. If it waited instead, its unfinished output would hold on to the last free
+// space, and no delete could be logged.
+func (f *tableFile) retry(write func() error) error {
+	givesUp := false
+	f.fs.repeat(func() error {
+		if givesUp = f.isCompaction && f.fs.refusesCompaction.Load(); givesUp {
+			return nil
+		}
+		err := write()
+		if givesUp = f.isCompaction && isDiskFull(err); givesUp {
+			return nil
+		}
+		return err
+	})
+	if !givesUp {
+		return nil
+	}
+	if f.written == 0 {
+		time.Sleep(retryEvery) // Pebble begins again at once
+	}
+	return errNoRoomToCompact
+}
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 func (f *tableFile) sync(sync func() error) error {

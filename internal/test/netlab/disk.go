@@ -2,6 +2,7 @@ package netlab
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -11,25 +12,39 @@ import (
 // Disk is a small file system of its own. A test can fill it.
 type Disk struct {
 	Dir string
-	t   testing.TB
+	t   TB
 }
 
 // NewDisk mounts a file system. It is removed when the test ends.
 func NewDisk(t testing.TB, bytes int64) *Disk {
 	t.Helper()
-	dir := t.TempDir()
+	d, err := TryDisk(t, bytes)
+	if err != nil {
+		t.Skip(err)
+	}
+	return d
+}
+
+// TryDisk is NewDisk, but returns an error where NewDisk skips the test.
+func TryDisk(t TB, bytes int64) (*Disk, error) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "leasecache-disk-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(dir) }) // it is empty once it is unmounted
 	if err := mount(dir, bytes); err != nil {
 		if os.Getenv(Required) == "1" {
 			t.Fatalf("cannot mount a file system: %v", err)
 		}
-		t.Skipf("cannot mount a file system: %v", err)
+		return nil, fmt.Errorf("cannot mount a file system: %w", err)
 	}
 	t.Cleanup(func() {
 		if err := unmount(dir); err != nil {
-			t.Errorf("cannot unmount %s: %v", dir, err)
+			t.Fatalf("cannot unmount %s: %v", dir, err)
 		}
 	})
-	return &Disk{dir, t}
+	return &Disk{dir, t}, nil
 }
 
 func (d *Disk) filler() string { return filepath.Join(d.Dir, "full") }

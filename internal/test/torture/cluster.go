@@ -26,6 +26,8 @@ import (
 const (
 	nodeCount  = 3
 	sessionTTL = 2 * time.Second
+
+	nodeOnSmallDisk = 1 // see crowdDisk
 )
 
 // transports has --io of each node. On Linux, auto means event loops.
@@ -33,7 +35,8 @@ var transports = [nodeCount]string{"goroutines", "auto", "goroutines"}
 
 // cluster has the nodes. Workloads use only the addresses, which never change.
 type cluster struct {
-	lab           *netlab.Lab // nil: the nodes are on loopback
+	lab           *netlab.Lab  // nil: the nodes are on loopback
+	smallDisk     *netlab.Disk // the data directory of nodeOnSmallDisk; nil if none can be mounted
 	nodes         *process.Cluster
 	listen, admin [nodeCount]string
 	asked         [nodeCount]*atomic.Bool // whether the current process was asked to end
@@ -52,6 +55,9 @@ func (r *run) nodeOptions(i int) process.Options {
 		// With more threads than cores, the kernel interrupts a node at any place while its other threads go on.
 		"--threads", "8",
 	}}
+	if i == nodeOnSmallDisk && r.smallDisk != nil {
+		o.DataDir = r.smallDisk.Dir
+	}
 	if r.lab != nil {
 		at := r.lab.Addr(i)
 		o.Flags = append(o.Flags, "--insecure", "--listen", at+":11211", "--admin", at+":11212", "--cluster", at+":11213")
@@ -64,6 +70,9 @@ func (r *run) startCluster() {
 	var err error
 	if r.lab, err = netlab.Try(r, nodeCount); err != nil {
 		r.Logf("this run has no partitions, which need Linux, the command ip and root: %v", err)
+	}
+	if r.smallDisk, err = netlab.TryDisk(r, 128<<20); err != nil {
+		r.Logf("this run has no small disk, which needs Linux and root: %v", err)
 	}
 	if r.logs != "" {
 		r.must(os.MkdirAll(r.logs, 0o755))

@@ -54,6 +54,23 @@ func slowDisks(r *run, rng *rand.Rand) bool {
 	return true
 }
 
+// crowdDisk lets another program take nearly all space on the disk of one node, for long enough that the
+// journal notices. Depending on what is left, the journal is compacted at once, refuses new values, or
+// refuses all writes. The node then hands its shards over.
+func crowdDisk(r *run, rng *rand.Rand) bool {
+	if r.durable.removed {
+		return true // there is no journal
+	}
+	left := pick[int64](rng, 4, 10, 17)
+	r.timeline.fault("only %d MiB are free on the disk of %s", left, nodeName(nodeOnSmallDisk))
+	r.smallDisk.Fill(left << 20)
+	r.sleep(6 * time.Second)
+	r.smallDisk.Free()
+	r.timeline.fault("that space is free again")
+	r.awaitRecovery()
+	return true
+}
+
 // stallDisks stops the log for several sessions. Meanwhile rows change, and their invalidations are rejected and never repeated.
 func stallDisks(r *run, rng *rand.Rand) bool {
 	conns, rows := r.dialAll(), r.rejected.rows

@@ -142,6 +142,9 @@ func lanesOf(r *run) []lane {
 	if r.lab != nil {
 		nodes.faults = append(nodes.faults, fault{"partition", partition})
 	}
+	if r.smallDisk != nil {
+		nodes.faults = append(nodes.faults, fault{"nearly full disk", crowdDisk})
+	}
 	if canDelaySyncs() {
 		nodes.faults = append(nodes.faults, fault{"slow disks", slowDisks}, fault{"stall of all disks", stallDisks})
 	} else {

@@ -73,6 +73,9 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 			Command: "leasectl durable",
 		}}
 	}
+	if d.DiskShortfallBytes > 0 {
+		return findings{smallDisk(o, m)}
+	}
 	effect := "It refuses changes of durable keys, and serves all else."
 	if len(o.Nodes) > 1 {
 		effect = "Other nodes take its shards, if they can. Until then, changes of their durable keys are refused."
@@ -85,6 +88,23 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 			"Remove nothing from the data directory.",
 		Command: "df -h DATA-DIR",
 	}}
+}
+
+// smallDisk describes a node whose disk works, but is too small for its durable values.
+func smallDisk(o *api.Overview, m *api.Member) api.Finding {
+	effect := "It refuses new values. Deletes still work."
+	if len(o.Nodes) > 1 {
+		effect = "Other nodes take its shards, if they can. It takes them back once its disk is large enough, " +
+			"and otherwise tries again after an hour."
+	}
+	return api.Finding{
+		Severity: api.Critical,
+		Problem:  "the disk of " + m.ID + " is too small for its durable values",
+		Detail:   fmt.Sprintf("%s The node says: %s.", effect, m.Report.Status.Durable.DiskError),
+		Cure: "Enlarge the disk of its --data-dir, free space on it, or delete durable values; the node then goes on by itself. " +
+			"Remove nothing from the data directory.",
+		Command: "df -h DATA-DIR",
+	}
 }
 
 // lossShownFor is how long a loss stays a finding.

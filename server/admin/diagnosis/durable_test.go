@@ -49,4 +49,9 @@ func TestADiskErrorIsCritical(t *testing.T) {
 	disk := durableDisk(o, &node)[0]
 	require.Equal(t, api.Critical, disk.Severity)
 	require.Contains(t, disk.Detail, "The cause: no space left on device.")
+
+	state.DiskError, state.DiskShortfallBytes = "the disk is too small, by 12 MiB", 12<<20
+	disk = durableDisk(o, &node)[0]
+	require.Equal(t, "the disk of n1 is too small for its durable values", disk.Problem)
+	require.Contains(t, disk.Detail, "by 12 MiB")
 }

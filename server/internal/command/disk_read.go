@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -93,4 +94,22 @@ func (e *executor) waitsForDisk(keys [][]byte, err error) bool {
 	}
 	e.disk.listed = true
 	return !e.fetch(keys)
+}
+
+// pauseForCompaction pauses a client's connection if err says that a durable write has to wait for the
+// compaction of a journal, and reports whether it has done so. The request is repeated afterwards.
+//
+// A connection from another node is not paused, because it carries the requests of many clients. That
+// node repeats the request instead; see forwardToOwner.
+func (e *executor) pauseForCompaction(err error) bool {
+	stall, isStall := errors.AsType[*durable.StallError](err)
+	if !isStall || e.peerResult != nil {
+		return false
+	}
+	resume := e.pause()
+	go func() {
+		stall.Wait()
+		resume()
+	}()
+	return true
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
@@ -23,6 +24,10 @@ func (e *executor) forwardToOwner(req *protocol.Request, err error) bool {
 	if e.peerResult != nil && (errors.Is(err, owner.ErrNotOwner) || errors.Is(err, owner.ErrStopping)) {
 		e.peerResult.moved = true
 		e.node.misdirected.Add(1)
+		return true
+	}
+	if _, isStall := errors.AsType[*durable.StallError](err); isStall && e.peerResult != nil {
+		e.peerResult.moved = true // so the forwarding node repeats the request after a pause, as during a move
 		return true
 	}
 	if !e.node.Forwarder.NotOwner(err) || route.To(req.Verb) == route.Here {

@@ -59,7 +59,7 @@ func (e *executor) getFailed(req *protocol.Request, err error) (goOn bool) {
 	if err == nil || e.readLater(req, keys[0], err) {
 		return true
 	}
-	switch e.resume = e.disk.started || e.waitsForDisk(keys, err); {
+	switch e.resume = e.disk.started || e.pauseForCompaction(err) || e.waitsForDisk(keys, err); {
 	case e.resume:
 	case len(req.Keys) > 1 && e.forwards(err):
 		e.getFromOwners(req, keys)

@@ -1,0 +1,75 @@
+package journal
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/storage/diskbudget"
+)
+
+// 1. Replaced rows fill the disk. 2. No compaction fits any more. 3. Not even a delete can be logged.
+func TestSchedule_D16_AJournalWithinItsBudgetNeverFillsTheDisk(t *testing.T) {
+	const rows, size = 40, 100_000
+	for _, nodeMemory := range []int64{64 << 20, 1 << 30} {
+		d := &faultyDisk{MemFS: vfs.NewCrashableMem()}
+		d.capacity.Store(diskbudget.MinVolume(rows * (size + 100)))
+		c := d.config()
+		c.NodeMemory = nodeMemory
+		db, err := c.Open(true)
+		require.NoError(t, err)
+		want := make(map[string]string)
+		for i := range 10 * rows {
+			b := db.Budget(rows * (size + 100))
+			for ; b.Stalled(); b = db.Budget(rows * (size + 100)) {
+				time.Sleep(time.Millisecond)
+			}
+			require.False(t, b.Exhausted(), "at write %d: %+v", i, b)
+			key := fmt.Sprint(i % rows)
+			want[key] = fmt.Sprint(i, strings.Repeat("x", size))
+			commit(t, db, key, want[key])
+		}
+		require.Nil(t, d.trouble.Load(), "no write has failed")
+		got, err := d.afterPowerFailure().checkedRows()
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+		require.NoError(t, db.Close())
+	}
+}
+
+// 1. Another program takes most of the disk. 2. A compaction fills the rest, and waits for more.
+// 3. No delete can be logged.
+func TestSchedule_D16_ACompactionThatDoesNotFitGivesItsSpaceBack(t *testing.T) {
+	d, db := create(t)
+	for i := range 60 { // two flushes with the same keys, so that the tables cannot just be moved
+		commit(t, db, fmt.Sprint(i%30), strings.Repeat("x", 100_000))
+	}
+	require.NoError(t, db.db.Flush())
+	require.NoError(t, db.compact(t.Context()))
+	commit(t, db, "0", "")
+	commit(t, db, "9", "")
+	require.NoError(t, db.db.Flush())
+	require.Eventually(t, func() bool { return db.measure(0).Obsolete == 0 }, time.Minute, time.Millisecond)
+
+	d.leaveFree(1_000_000)
+	compacted := make(chan error, 1)
+	go func() { compacted <- db.compact(t.Context()) }()
+	select {
+	case err := <-compacted:
+		require.ErrorIs(t, err, errNoRoomToCompact)
+	case <-time.After(10 * time.Second):
+		d.capacity.Store(0)
+		require.Fail(t, "the compaction waits for space", "afterwards: %v", <-compacted)
+	}
+	require.Eventually(t, func() bool { return db.config.freeSpace() > 900_000 }, time.Minute, time.Millisecond)
+	db.Delete([]byte("1"))
+	require.NoError(t, db.Commit())
+	require.Len(t, d.afterPowerFailure().rows(t), 29)
+
+	d.capacity.Store(0)
+	require.NoError(t, db.compact(t.Context()))
+}
