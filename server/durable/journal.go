@@ -42,7 +42,10 @@ const (
 	shrinkCheckEvery = 5 * time.Second
 )
 
-var errHangs = errors.New("a sync has not returned for two seconds")
+var (
+	errHangs   = errors.New("a sync has not returned for two seconds")
+	errStopped = errors.New("the durable store has been stopped")
+)
 
 // ErrWithheld is wrapped by the error of DiskError while the node keeps a damaged journal that some shards may need.
 var ErrWithheld = errors.New("the journal is damaged")
@@ -131,21 +134,28 @@ func (d *Store) DiskError() error {
 	return nil
 }
 
-// Sync returns when the disk has all changes so far, or when it has failed. It needs UseJournal.
+// Sync blocks until the disk has all changes so far. It returns nil at once if no prefix is declared,
+// because there are no values then, and an error if the disk has failed or the Store has been stopped.
+// It needs UseJournal.
 func (d *Store) Sync() error {
 	j := &d.journal
 	j.mu.Lock()
 	done := j.next
 	j.mu.Unlock()
 	signal(j.wake)
-	for j.failure.Load() == nil {
+	for !j.idle.Load() {
+		if err := j.failure.Load(); err != nil {
+			return *err
+		}
 		select {
 		case <-done:
 			return nil
+		case <-d.stopped:
+			return errStopped
 		case <-time.After(sweepEvery):
 		}
 	}
-	return d.DiskError()
+	return nil
 }
 
 // AwaitJournal waits for the journal after Stop, and reports whether it has been closed with all changes. It does not

@@ -286,3 +286,18 @@ func TestTheLimitOfTheFilesFollowsTheValues(t *testing.T) {
 		require.Less(t, a.disk.rowBytes.Load(), int64(100))
 	})
 }
+
+func TestSyncDoesNotBlockForEver(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, c *node) {
+		a.set("cart:1", "x")
+		require.NoError(t, a.Sync())
+
+		b.Declare(b.number, testTTL, shard.Declaration{Changes: 2})
+		time.Sleep(moment)
+		require.NoError(t, b.Sync(), "without a prefix, the journal does not run")
+
+		c.Stop()
+		time.Sleep(moment)
+		require.ErrorIs(t, c.Sync(), errStopped)
+	})
+}

@@ -78,9 +78,9 @@ type agent struct {
 
 func newAgent(n *Node, h Host) *agent {
 	holder := control.NewHolder(n.id.Node, n.id.Birth, n.life)
-	holder.NameJournal(n.journal.ID)
+	holder.NameJournal(n.recovery.Journal.ID)
 	holder.Patience = n.cfg.KeepValues
-	if n.hasLoaded {
+	if n.recovery.hasValues() {
 		holder.Patience = forever
 	}
 	return &agent{
@@ -191,7 +191,7 @@ func (a *agent) wake() time.Duration {
 	} else {
 		every = min(every, idleEvery)
 	}
-	if a.draining && a.backups.active() || a.n.journal.Unclean && a.n.IsResuming() {
+	if a.draining && a.backups.active() || a.n.recovery.Journal.Unclean && a.n.IsResuming() {
 		a.askOthers() // for the end of the drain, and for resumeDurable
 	}
 	if a.draining && a.isDrained() {

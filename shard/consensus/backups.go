@@ -29,10 +29,22 @@ type Backups interface {
 	DiskError() error
 	// DropCopies removes all values that are not durable, while the session is suspended.
 	DropCopies()
+	// DiscardDamagedJournal is called once no shard waits for a journal that was found as JournalDamaged.
+	// The Host deletes it, and begins an empty one.
+	DiscardDamagedJournal()
 }
 
-// UseBackups sets the component that keeps the durable values. Call it before Run if keys can be declared durable.
-func (n *Node) UseBackups(b Backups) { n.backups = b }
+// UseBackups sets the component that keeps the durable values, and says what it has found on the disk.
+// Call it before Run if keys can be declared durable.
+func (n *Node) UseBackups(b Backups, found RecoveredJournal) {
+	n.backups, n.recovery = b, found
+	if found.State == JournalImported {
+		n.resumed = found.SavedBy
+	}
+	if found.hasValues() {
+		n.unclaimed.Store(true)
+	}
+}
 
 // KnowsPrefixes reports whether the Host has the newest durable prefixes. A node that has just started may have missed a
 // declaration, unless it is the only member.

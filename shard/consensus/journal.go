@@ -26,26 +26,45 @@ type Journal struct {
 	SavedShards int           `json:",omitempty"`
 }
 
-func newJournal() Journal { return Journal{ID: 1 + rand.N[control.JournalID](math.MaxUint32)} }
+// NewJournal returns the description of an empty journal, with a random id.
+func NewJournal() Journal { return Journal{ID: 1 + rand.N[control.JournalID](math.MaxUint32)} }
 
-// Journal returns the argument of Claim, or else a new journal, with the mark that ties it to this directory.
-func (n *Node) Journal() (Journal, Mark) {
-	return n.journal, Mark{Cluster: n.id.Cluster, Birth: n.id.Birth}
+// JournalState says what a starting process has found in place of its journal.
+type JournalState uint8
+
+const (
+	// JournalAbsent means that there were no durable values. A journal is created when a prefix is declared.
+	JournalAbsent JournalState = iota
+	// JournalLoaded means that the Host has loaded the values of the journal.
+	JournalLoaded
+	// JournalImported means that the Host has loaded values in a legacy format, for a new journal.
+	JournalImported
+	// JournalDamaged means that the journal stays on the disk, but is not used; see withheld.go. The Host
+	// accepts no durable values until [Backups.DiscardDamagedJournal] is called.
+	JournalDamaged
+)
+
+// RecoveredJournal is the result of reading a node's durable values at its start.
+type RecoveredJournal struct {
+	State   JournalState
+	Journal Journal // the journal that was found, or else the one that will be created
+
+	SavedBy Mark  // with JournalImported: the process that saved the values
+	Damage  error // with JournalDamaged: what is wrong, and what the operator can do
 }
 
-// Claim says that the Host has loaded a journal. Call it after Enter and before Run.
-func (n *Node) Claim(j Journal) {
-	n.journal, n.hasLoaded = j, true
-	n.unclaimed.Store(true)
+// hasValues reports whether the Host has loaded durable values, whose sessions the process must take over.
+func (r *RecoveredJournal) hasValues() bool {
+	return r.State == JournalLoaded || r.State == JournalImported
 }
 
 // loadedShards returns for how many shards, counted from the first, a former session has put its values into this journal.
 func (n *Node) loadedShards(st *control.State, id shard.Session) int {
 	switch s := st.Sessions[id]; {
 	case s.Node != n.id.Node, s.Life == n.life:
-	case id == n.journal.Saved:
-		return n.journal.SavedShards
-	case s.Journal() == n.journal.ID:
+	case id == n.recovery.Journal.Saved:
+		return n.recovery.Journal.SavedShards
+	case s.Journal() == n.recovery.Journal.ID:
 		return len(st.Shards)
 	}
 	return 0
@@ -70,7 +89,7 @@ func (a *agent) resumeDurable(st *control.State, from shard.Session) control.Ent
 		return nil
 	}
 	resume := control.Resume{From: from, To: a.session, Loaded: uint64(a.n.loadedShards(st, from))}
-	if !a.n.journal.Unclean {
+	if !a.n.recovery.Journal.Unclean {
 		return resume
 	}
 	isDoubtful := func(id shard.Session) bool {
@@ -94,7 +113,7 @@ const diskRest = 30 * time.Second
 // watchJournal notes a failing journal for weight, and logs its beginning and its end. It returns whether it fails.
 func (n *Node) watchJournal(failed bool) (fails bool) {
 	// A damaged journal that is discarded before the first session is no reason to rest.
-	if n.backups == nil || n.discardJournal != nil && !n.hadSession.Load() {
+	if n.backups == nil || n.recovery.State == JournalDamaged && !n.hadSession.Load() {
 		return false
 	}
 	err := n.backups.DiskError()

@@ -51,5 +51,5 @@ func _(a *agent, st *control.State, id shard.Session) {
 	mutant.New("D15: a damaged journal claims its session").Args("-test.run=^TestSchedule_D15").
 		In((*agent).nextWithholding).Never(a.n.loadedShards(st, id) > 0)
 	mutant.New("D15: a damaged journal claims its offline copies").Args("-test.run=^TestSchedule_D15").
-		In((*agent).nextWithholding).Never(st.WaitsFor(a.n.id.Node, a.n.journal.ID))
+		In((*agent).nextWithholding).Never(st.WaitsFor(a.n.id.Node, a.n.recovery.Journal.ID))
 }

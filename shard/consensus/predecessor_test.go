@@ -44,7 +44,7 @@ func TestSchedule_R28_OnlyTheSameLockProvesAnEnd(t *testing.T) {
 
 func TestSchedule_R28_OnlyAProvenLifeEndsAfterItsCopies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := &agent{n: &Node{id: identity{Node: "n1"}, locked: time.Now(), life: 3, journal: newJournal()}, session: 30, endedLives: []uint64{1}}
+		a := &agent{n: &Node{id: identity{Node: "n1"}, locked: time.Now(), life: 3, recovery: RecoveredJournal{Journal: NewJournal()}}, session: 30, endedLives: []uint64{1}}
 		st := &control.State{
 			Members:  map[string]control.Member{"n1": {}, "n2": {}},
 			Sessions: map[shard.Session]control.Session{10: {Node: "n1", Life: 1, Seq: 7}, 20: {Node: "n1", Life: 2}, 30: {Node: "n1", Life: 3}},

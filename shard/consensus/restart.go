@@ -29,7 +29,8 @@ type Mark struct {
 // Mark returns the mark of a node whose Host has stopped serving for good, with the shards that had no outstanding
 // writer. ok is false if the shards should go to other nodes.
 func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
-	m = Mark{Cluster: n.id.Cluster, Birth: n.id.Birth, Session: shard.Session(n.stranded.Load())}
+	m = n.DirectoryMark()
+	m.Session = shard.Session(n.stranded.Load())
 	m.Quiet.Session = m.Session
 	n.fsm.view(func(st *control.State) {
 		for _, id := range quiet {
@@ -42,7 +43,7 @@ func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
 }
 
 // IsResuming reports whether this process has loaded durable values, and their session may still be live.
-func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.hasLoaded }
+func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.recovery.hasValues() }
 
 // HasDurable reports whether this node knows of durable prefixes.
 func (n *Node) HasDurable() (has bool) {
@@ -58,9 +59,13 @@ func (n *Node) KeepSession(m Mark) { n.keptSession.Store(uint64(m.Session)) }
 
 var errForeignMark = errors.New("they belong to another data directory")
 
-// CheckMark returns the error that Resume would return.
-func (n *Node) CheckMark(m Mark) error {
-	if m.Cluster != n.id.Cluster || m.Birth != n.id.Birth {
+// DirectoryMark returns a mark that identifies this node's data directory, and names no session. Call it
+// after Enter.
+func (n *Node) DirectoryMark() Mark { return Mark{Cluster: n.id.Cluster, Birth: n.id.Birth} }
+
+// CheckOwner returns an error unless m was made in the same data directory as owner.
+func (m Mark) CheckOwner(owner Mark) error {
+	if m.Cluster != owner.Cluster || m.Birth != owner.Birth {
 		return errForeignMark
 	}
 	return nil
@@ -109,7 +114,7 @@ func (n *Node) replayDisk() (*replayed, error) {
 // Resume makes Run claim the shards of a former process. Call it after Enter and before Run. After an error the values of that
 // process must not be loaded.
 func (n *Node) Resume(m Mark) error {
-	if err := n.CheckMark(m); err != nil {
+	if err := m.CheckOwner(n.DirectoryMark()); err != nil {
 		return err
 	}
 	n.resumed = m

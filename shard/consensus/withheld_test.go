@@ -29,8 +29,7 @@ func TestSchedule_D15_AJournalIsWithheldWhileAnythingNamesIt(t *testing.T) {
 		"a shard waits for another node":   {control.State{Index: 100, Term: 4, Offline: offline("b", journal)}, notWithheld},
 		"a shard waits for an earlier one": {control.State{Index: 100, Term: 4, Offline: offline("a", journal+1)}, notWithheld},
 	} {
-		n := &Node{id: identity{Node: "a"}, life: 2}
-		n.Withhold(Journal{ID: journal}, func() {})
+		n := &Node{id: identity{Node: "a"}, life: 2, recovery: RecoveredJournal{State: JournalDamaged, Journal: Journal{ID: journal}}}
 		a := &agent{n: n, withheld: withheldJournal{phase: awaitsSessionEnd, index: 100, term: 4}}
 		c.st.Shards = make([]control.Shard, 1)
 		require.Equal(t, c.want, a.nextWithholding(&c.st), name)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/journaldir"
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/server"
@@ -17,6 +19,31 @@ import (
 
 // durableName is a file with the durable prefixes, one in each line. A node that starts needs them before it can read its log.
 const durableName = "durable"
+
+// recoverDurableValues loads the durable values, and passes what it has found to the cluster and to the
+// journal. cached is the open file of the cached values, or nil.
+func (m *member) recoverDurableValues(cfg *config.Config, cached *savedFile) error {
+	c := journaldir.Config{
+		DataDir: m.dir, Memory: cfg.Memory, AcceptOlder: cfg.AcceptOlderJournal, IfCopied: cfg.CopiedDurable,
+		Owner: m.DirectoryMark(), WasAlone: m.WasAlone, Store: m.srv.Host().Backups().Store, Log: m.log,
+	}
+	var combined *journaldir.File
+	if cached != nil && cached.head.Durable {
+		combined = &journaldir.File{Reader: cached.Reader, Head: journaldir.Head{Mark: cached.head.Mark, At: cached.head.At}}
+	}
+	found, err := journaldir.Recover(c, combined)
+	if errors.As(err, new(journaldir.DecisionError)) {
+		return config.UsageError{Err: err}
+	}
+	if err != nil {
+		return err
+	}
+	if m.journal, err = journaldir.Open(c, found); err != nil {
+		return err
+	}
+	m.UseBackups(m.newBackupHost(), found)
+	return nil
+}
 
 // backupHost adapts a server to consensus.Backups.
 type backupHost struct {
@@ -45,6 +72,8 @@ func (h *backupHost) Declare(s shard.Session, ttl time.Duration, d shard.Declara
 	h.newest.Store(&d.Prefixes)
 	go h.writePrefixes() // the caller renews the session, so it must not wait for a disk
 }
+
+func (h *backupHost) DiscardDamagedJournal() { h.journal.DiscardDamaged() }
 
 func (h *backupHost) writePrefixes() {
 	h.writing.Lock()

@@ -45,9 +45,6 @@ func listen(c *Command) (service, error) {
 	users := access.Options{Required: len(cfg.ExposedPorts()) > 0, Audit: c.audit}
 	if m != nil {
 		users.Member = m.ID()
-		if err := m.checkDurableFiles(cfg.CopiedDurable); err != nil {
-			return nil, err
-		}
 	}
 	tier, unlockDisk, err := openDisk(cfg, c.diskFiles, log)
 	if err != nil {
@@ -105,7 +102,7 @@ func listen(c *Command) (service, error) {
 	if m != nil {
 		m.setServer(clients, p.AdminAddr())
 	}
-	if err := m.loadValues(clients.Host()); err != nil { // last, because the saved rows can be read only once
+	if err := m.loadValues(cfg, clients.Host()); err != nil { // last, because the saved rows can be read only once
 		return nil, errors.Join(err, clients.Stop(context.Background()), unlockDisk())
 	}
 	return p, nil

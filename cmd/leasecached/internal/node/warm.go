@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/owner"
@@ -51,7 +52,9 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	head := warmHead{Mark: mark, ServedUntil: m.servedUntil, GuardedFirst: true}
 	hasDurable := false
 	if store := values.Durable(); store != nil {
-		defer m.journal.Close(ctx)
+		if m.journal != nil {
+			defer m.journal.Close(ctx, m.IsResuming())
+		}
 		hasDurable = len(store.Declared().Prefixes) > 0
 		if !ok && m.HasLastCopies() && store.Usage().Used > 0 {
 			m.unsaved = errLeaves
@@ -103,8 +106,9 @@ type savedFile struct {
 	head warmHead
 }
 
-func (m *member) openFile(name string) (*savedFile, error) {
-	r, err := warmfile.Open(m.dir, name)
+// openCached opens the file of the cached values, unless it is a copy.
+func (m *member) openCached() (*savedFile, error) {
+	r, err := warmfile.Open(m.dir, warmfile.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -113,29 +117,17 @@ func (m *member) openFile(name string) (*savedFile, error) {
 	if err == nil {
 		err = json.Unmarshal(frame, &file.head)
 	}
+	if err == nil && r.IsCopy {
+		err = errors.New("the file is a copy")
+	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
 	return file, nil
 }
 
-var errCopy = errors.New("the file is a copy")
-
-// openCached deletes a file that it cannot use.
-func (m *member) openCached() (*savedFile, error) {
-	file, err := m.openFile(warmfile.Name)
-	if err == nil && file.IsCopy {
-		err = errors.Join(errCopy, file.Close())
-	}
-	if err != nil {
-		_ = os.Remove(filepath.Join(m.dir, warmfile.Name)) // it must not prevent the start
-		return nil, err
-	}
-	return file, nil
-}
-
 // loadValues starts the disk tier, and loads the durable values, and what the last stop has saved. m may be nil.
-func (m *member) loadValues(host server.Host) error {
+func (m *member) loadValues(cfg *config.Config, host server.Host) error {
 	if m == nil {
 		_, _ = host.Load(nil, 0, false) // without saved values Load cannot fail
 		return nil
@@ -145,12 +137,14 @@ func (m *member) loadValues(host server.Host) error {
 	if err == nil {
 		defer file.Close()
 	}
-	if failure := m.loadDurableBefore(file); failure != nil {
+	if failure := m.recoverDurableValues(cfg, file); failure != nil {
 		return failure
 	}
 	var age time.Duration
 	if err == nil {
 		age, err = m.takeValues(file)
+	} else {
+		_ = os.Remove(filepath.Join(m.dir, warmfile.Name)) // a file that cannot be used must not prevent the start
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -172,17 +166,6 @@ func (m *member) loadValues(host server.Host) error {
 		m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
 	}
 	return nil
-}
-
-// loadDurableBefore loads the durable values. The oldest stored format has them in the file of the cached values, which may be nil.
-func (m *member) loadDurableBefore(cached *savedFile) error {
-	if cached == nil || !cached.head.Durable || m.CheckMark(cached.head.Mark) != nil {
-		return m.loadDurableValues()
-	}
-	if err := cached.Rename(warmfile.DurableName); err != nil { // the next start reads only its durable values
-		return err
-	}
-	return m.convert(cached)
 }
 
 // logOutage tells the operator, once after a start with all values, for how long invalidations could not
