@@ -229,6 +229,11 @@ func (part *durablePart) adoptionError() error {
 	if part.WaitingShards > 0 {
 		return refuse("the prefixes are declared, but some values on %s stay ordinary ones, because %s", part.Node, waitingText(part.WaitsFor))
 	}
+	reason, cure := part.Failure, "raise --memory"
+	if detail, isSmallDisk := strings.CutPrefix(reason, protocol.TextDurableSmallDisk); isSmallDisk {
+		reason, _, _ = strings.Cut(detail, ";")
+		cure = "enlarge that disk"
+	}
 	return refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
-		"delete values or raise --memory, and repeat the command", part.Node, part.Failure)
+		"delete values or %s, and repeat the command", part.Node, reason, cure)
 }

@@ -179,7 +179,7 @@ func (d *memoryDisk) Budget(rowBytes int64) diskbudget.Budget {
 	return diskbudget.Budget{Volume: 1 << 40, Spare: 1 << 40}
 }
 
-func (d *memoryDisk) Shrink(limit int64) { d.limit.Store(limit) }
+func (d *memoryDisk) Shrink(_, limit int64) { d.limit.Store(limit) }
 
 func (d *memoryDisk) Close() error { return nil }
 

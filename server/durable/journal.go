@@ -26,7 +26,7 @@ type Disk interface {
 	// It starts a compaction in the background if space is getting short.
 	Budget(rowBytes int64) diskbudget.Budget
 	// Shrink gives disk space back in the background if the files take more than limit bytes.
-	Shrink(limit int64)
+	Shrink(rowBytes, limit int64)
 	Close() error
 }
 
@@ -221,7 +221,7 @@ func (d *Store) writeJournal(files Files) (isIdle bool) {
 		case <-d.volume.nextCheck():
 		case <-shrinkCheck.C:
 			w.measure()
-			disk.Shrink(d.fileLimit())
+			disk.Shrink(d.volume.rowBytes.Load(), d.fileLimit())
 		case <-j.closing:
 			isLast = true
 		}

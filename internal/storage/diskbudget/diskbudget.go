@@ -39,7 +39,8 @@ type Usage struct {
 	Output    int64 // what the running compaction has written so far
 	Obsolete  int64 // the tables that are about to be deleted
 
-	Busy bool // a flush or a compaction is running
+	Busy   bool // a flush or a compaction is running
+	Paused bool // it has run out of space, and waits for its next attempt
 }
 
 // fitsCompaction reports whether a compaction that writes rowBytes would fit, once the logs have been
@@ -93,8 +94,8 @@ func (b Budget) Next(u Usage) Budget {
 	}
 	next.Spare = u.Free + u.Output - u.Unflushed - next.reserve - margin
 	next.CanCompact = u.fitsCompaction(next.reserve)
-	next.Compacting = u.Obsolete > 0 || u.Busy && next.CanCompact
-	next.CanShrink = next.CanCompact && u.Obsolete == 0 && u.Free >= u.Unflushed+lastMargin
+	next.Compacting = u.Obsolete > 0 || u.Busy && !u.Paused && next.CanCompact
+	next.CanShrink = next.CanCompact && !u.Paused && u.Obsolete == 0 && u.Free >= u.Unflushed+lastMargin
 	next.ShouldShrink = next.CanShrink && u.reclaimable() > max(next.Spare, 0)
 	if next.Compacting {
 		// Free and Files are not measured at the same instant, so their sum is too low if files were

@@ -51,6 +51,10 @@ func TestNext(t *testing.T) {
 			usage:  Usage{Rows: 50 * mb, Files: 60 * mb, Obsolete: 60 * mb, Free: 8 * mb},
 			want:   decision{canCompact: true, stalled: true, overdrawn: true},
 		},
+		"a flush that does not fit keeps nobody waiting": {
+			usage: Usage{Rows: 1 * mb, Files: 30 * mb, Logs: 30 * mb, Unflushed: 16 * mb, Free: 3 * mb, Busy: true, Paused: true},
+			want:  decision{canCompact: true, exhausted: true, tooSmall: true},
+		},
 		"the values have outgrown the volume": {
 			usage: Usage{Rows: 55 * mb, Files: 55 * mb, Free: 73 * mb},
 			want:  decision{writable: true, canCompact: true, tooSmall: true},

@@ -55,6 +55,7 @@ func (d *DB) measure(rowBytes int64) diskbudget.Usage {
 		Output:    m.Compact.InProgressBytes,
 		Obsolete:  int64(m.Table.ObsoleteSize + m.Table.ZombieSize),
 		Busy:      isShrinking || m.Compact.NumInProgress > 0 || m.Flush.NumInProgress > 0,
+		Paused:    d.files.tablePause() > 0,
 	}
 	u.Files, u.Logs = d.config.fileSizes()
 	u.Free = d.config.freeSpace()

@@ -60,7 +60,7 @@ func TestSchedule_D16_ACompactionThatDoesNotFitGivesItsSpaceBack(t *testing.T) {
 	go func() { compacted <- db.compact(t.Context()) }()
 	select {
 	case err := <-compacted:
-		require.ErrorIs(t, err, errNoRoomToCompact)
+		require.ErrorIs(t, err, errNoRoom)
 	case <-time.After(10 * time.Second):
 		d.capacity.Store(0)
 		require.Fail(t, "the compaction waits for space", "afterwards: %v", <-compacted)
@@ -72,4 +72,29 @@ func TestSchedule_D16_ACompactionThatDoesNotFitGivesItsSpaceBack(t *testing.T) {
 
 	d.capacity.Store(0)
 	require.NoError(t, db.compact(t.Context()))
+}
+
+func TestAFlushThatDoesNotFitLeavesRoomForDeletes(t *testing.T) {
+	d, db, _ := withDeletedRows(t, 1<<30) // so its memtables have grown to their full size
+	require.NoError(t, db.db.Flush())
+	for i := range 30 {
+		commit(t, db, fmt.Sprint("new", i), strings.Repeat("x", 100_000))
+	}
+	require.Eventually(t, func() bool { return !db.measure(0).Busy && db.measure(0).Obsolete == 0 }, time.Minute, time.Millisecond)
+	d.leaveFree(1_000_000)
+	flushed, err := db.db.AsyncFlush()
+	require.NoError(t, err)
+	defer d.capacity.Store(0)
+	require.Eventually(t, func() bool {
+		u := db.measure(0)
+		return u.Paused && u.Free > 500_000
+	}, 20*time.Second, time.Millisecond)
+	db.Delete([]byte("new0"))
+	require.NoError(t, db.Commit())
+
+	d.capacity.Store(0)
+	<-flushed
+	rows, err := d.afterPowerFailure().checkedRows()
+	require.NoError(t, err)
+	require.Len(t, rows, 10+29)
 }

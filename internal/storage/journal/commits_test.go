@@ -165,8 +165,7 @@ func TestAPowerFailureAloneIsNoDamage(t *testing.T) {
 	rng, want := rand.New(rand.NewPCG(3, 4)), make(map[string]string)
 	for range 60 {
 		churn(t, db, rng, want, 10)
-		db.Budget(0)
-		db.Shrink(0)
+		db.Shrink(0, 0)
 		after := &faultyDisk{MemFS: d.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})}
 		rows, err := after.checkedRows()
 		require.NoError(t, err)

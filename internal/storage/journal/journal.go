@@ -58,7 +58,7 @@ func (c *Config) options(files vfs.FS) *pebble.Options {
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(pebble.DataCorruptionInfo) {}, // the default ends the process; the read or compaction fails anyway
 			BackgroundError: func(err error) {
-				if !errors.Is(err, errClosing) && !errors.Is(err, errNoRoomToCompact) {
+				if !errors.Is(err, errClosing) && !errors.Is(err, errNoRoom) {
 					c.Log.Error("cannot compact the journal", "error", err.Error()) // without its stack
 				}
 			},
@@ -121,6 +121,7 @@ func (c *Config) Open(isNew bool) (*DB, error) {
 	if err := d.begin(isNew); err != nil {
 		return nil, errors.Join(err, d.confirmed.Close(), d.db.Close())
 	}
+	d.files.isOpen.Store(true)
 	d.shrinker.ctx, d.shrinker.cancel = context.WithCancel(context.Background())
 	return d, nil
 }

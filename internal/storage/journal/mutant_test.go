@@ -12,5 +12,5 @@ func _(d *DB, commit, last uint64, confirmed confirmation, manifest []byte, b di
 	mutant.New("D15: a hole in the manifest is not found").In((*Config).checkManifest).Never(hasHole(manifest))
 	mutant.New("D15: a commit is not noted").In((*DB).Commit).Skip(d.noteCommit)
 	mutant.New("D16: a short disk starts no compaction").In((*DB).Budget).Never(b.ShouldShrink)
-	mutant.New("D16: a compaction waits on a full disk").In((*tableFile).retry).Never(isDiskFull(err))
+	mutant.New("D16: a table waits on a full disk").In((*tableFile).retry).Never(isDiskFull(err))
 }

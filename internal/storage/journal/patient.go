@@ -17,10 +17,12 @@ type patientFS struct {
 	vfs.FS
 	trouble func(error)
 	synced  func()
+	isOpen  atomic.Bool // Open has finished
 	closing atomic.Bool
 
 	// refusesCompaction makes compactions fail, because the volume has no room for their output.
 	refusesCompaction atomic.Bool
+	pauseTablesUntil  atomic.Pointer[time.Time] // see tablePause
 
 	newestLog atomic.Pointer[string] // its name, without the directory
 

@@ -38,9 +38,9 @@ type shrinker struct {
 }
 
 // Shrink rewrites the files of the journal in the background if they take more than limit bytes, and if
-// the last [DB.Budget] found room for that. Call it every few seconds.
-func (d *DB) Shrink(limit int64) {
-	if s := &d.shrinker; d.budget.CanShrink && !s.isRunning.Load() && !time.Now().Before(s.restUntil) {
+// the volume has room for that. rowBytes is about the size of the live rows. Call it every few seconds.
+func (d *DB) Shrink(rowBytes, limit int64) {
+	if s := &d.shrinker; d.Budget(rowBytes).CanShrink && !s.isRunning.Load() && !time.Now().Before(s.restUntil) {
 		d.startShrink(limit)
 	}
 }

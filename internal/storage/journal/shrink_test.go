@@ -57,8 +57,7 @@ func withDeletedRows(t *testing.T, nodeMemory int64) (*faultyDisk, *DB, map[stri
 
 func awaitSize(t *testing.T, db *DB, limit int64) {
 	require.Eventually(t, func() bool {
-		db.Budget(1_000_000)
-		db.Shrink(limit)
+		db.Shrink(1_000_000, limit)
 		size, _ := db.config.fileSizes()
 		return size <= limit
 	}, time.Minute, 10*time.Millisecond)
@@ -83,8 +82,7 @@ func TestShrinkDoesNotFillTheDisk(t *testing.T) {
 	d, db, _ := withDeletedRows(t, 1<<30)
 	d.leaveFree(1000)
 	log := *db.files.newestLog.Load()
-	require.False(t, db.Budget(1_000_000).CanShrink)
-	db.Shrink(2_000_000)
+	db.Shrink(1_000_000, 2_000_000)
 	db.shrinker.running.Wait()
 	require.Equal(t, log, *db.files.newestLog.Load())
 

@@ -10,9 +10,12 @@ import (
 
 // These errors make Pebble abandon a table, and delete what it has written of it.
 var (
-	errClosing         = errors.New("the journal is being closed") // Close would wait for the table
-	errNoRoomToCompact = errors.New("the disk has no room for a compaction")
+	errClosing = errors.New("the journal is being closed") // Close would wait for the table
+	errNoRoom  = errors.New("the disk has no room for a table")
 )
+
+// pauseAfterFullDisk is how long the space of an abandoned table stays free before the next attempt.
+const pauseAfterFullDisk = 2 * time.Second
 
 // compactionCategory is the category with which Pebble creates the output of a compaction.
 const compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
@@ -28,6 +31,7 @@ type tableFile struct {
 
 func (p *patientFS) createTable(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f := &tableFile{fs: p, isCompaction: category == compactionCategory}
+	time.Sleep(p.tablePause())
 	err := f.retry(func() (err error) {
 		f.File, err = p.FS.Create(name, category)
 		return err
@@ -53,17 +57,18 @@ func (f *tableFile) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// retry calls write until it succeeds, as for all other files, except that a compaction gives up if the
-// disk has no room for it. If it waited instead, its unfinished output would hold on to the last free
-// space, and no delete could be logged.
+// retry calls write until it succeeds, as for all other files, except that it gives up if the disk has no
+// room for the table. If it waited instead, the unfinished table would hold on to the last free space, and
+// no delete could be logged.
 func (f *tableFile) retry(write func() error) error {
-	givesUp := false
-	f.fs.repeat(func() error {
-		if givesUp = f.isCompaction && f.fs.refusesCompaction.Load(); givesUp {
+	p, givesUp := f.fs, false
+	p.repeat(func() error {
+		if givesUp = f.isCompaction && p.refusesCompaction.Load(); givesUp {
 			return nil
 		}
 		err := write()
-		if givesUp = f.isCompaction && isDiskFull(err); givesUp {
+		if givesUp = isDiskFull(err) && p.isOpen.Load(); givesUp { // Open cannot finish without its flush
+			p.pauseTablesUntil.Store(new(time.Now().Add(pauseAfterFullDisk)))
 			return nil
 		}
 		return err
@@ -74,7 +79,15 @@ func (f *tableFile) retry(write func() error) error {
 	if f.written == 0 {
 		time.Sleep(retryEvery) // Pebble begins again at once
 	}
-	return errNoRoomToCompact
+	return errNoRoom
+}
+
+// tablePause returns for how much longer no table is begun, because the last one has filled the disk.
+func (p *patientFS) tablePause() time.Duration {
+	if until := p.pauseTablesUntil.Load(); until != nil {
+		return time.Until(*until)
+	}
+	return 0
 }
 
 func isDiskFull(err error) bool {

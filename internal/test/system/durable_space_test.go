@@ -99,6 +99,14 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 	require.Equal(t, len(carts)-300, hitsOf(t, c.Nodes[0], carts[300:]))
 }
 
+func TestDeclaringMoreValuesThanTheDiskHoldsNamesTheDisk(t *testing.T) {
+	options, _ := nodeOnDisk(t, 24<<20)
+	p := durableCluster(t, options).Nodes[0]
+	carts := storeValues(t, p, numbered("cart:", 1000))
+	requireRefusal(t, p, "(the disk is too small, by 1 MiB): delete values or enlarge that disk", "durable", "add", "cart:")
+	require.Equal(t, len(carts), hitsOf(t, p, carts))
+}
+
 func TestAMemberWithASmallDiskHandsItsShardsOver(t *testing.T) {
 	small, _ := nodeOnDisk(t, 24<<20)
 	c := durableCluster(t, durableNode(), durableNode(), small)
