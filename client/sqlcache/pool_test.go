@@ -36,7 +36,7 @@ func openPool(t testing.TB, dsn string, configure func(*pgxpool.Config)) *pgxpoo
 	if config.MaxConns = 1; configure != nil {
 		configure(config)
 	}
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	pool, err := pgxpool.NewWithConfig(t.Context(), pgxcache.Watch(config))
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		require.Eventually(t, func() bool { return pool.Stat().AcquiredConns() == 0 }, 5*time.Second, time.Millisecond, "a connection is kept")
@@ -285,8 +285,9 @@ func TestSchedule_Q42_TheBarePoolChangesASession(t *testing.T) {
 		require.Eventually(t, func() bool { read(each, 1); return each.c.Stats().Hits > 0 }, time.Minute, time.Millisecond)
 	}
 	usual := read(p, 1)
-	_, err := p.bare.Exec(ctx, "SET TimeZone = 'Asia/Kolkata'")
-	require.NoError(t, err)
+	require.NoError(t, p.bare.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		return conn.Conn().PgConn().Exec(ctx, "SET TimeZone = 'Asia/Kolkata'").Close() // no tracer sees this
+	}))
 	require.Equal(t, "2030-01-01 17:30:00+05:30", read(p, 2))
 	require.Equal(t, usual, read(other, 2))
 }
@@ -495,7 +496,7 @@ func TestPoolsOfNew2BehindPgBouncer(t *testing.T) {
 	dsn := strings.Replace(w.Server.DSN("postgres"), w.Server.Addr(), bouncer.Addr, 1)
 	open := func(mode string, tracer pgx.QueryTracer) *pgxpool.Pool {
 		o := pgxpool.Options{Connection: pgx.ConnectOptions2{Tracer: tracer}}
-		pool, err := pgxpool.New2(ctx, dsn+"&pool_min_conns=2&default_query_exec_mode="+mode, o)
+		pool, err := pgxpool.New2(ctx, dsn+"&pool_min_conns=2&default_query_exec_mode="+mode, pgxcache.WatchOptions(o))
 		require.NoError(t, err)
 		t.Cleanup(pool.Close)
 		return pool

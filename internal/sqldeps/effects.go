@@ -43,6 +43,7 @@ type Text struct {
 
 	MayReadTable bool // it has the word FROM or TABLE
 	TriesLock    bool // it selects only whether it has got an advisory lock
+	SkipsLocked  bool // it locks only rows that are free, as a job queue does
 	Fetches      bool // it moves a cursor
 
 	Controls bool    // it begins or ends a transaction
@@ -86,6 +87,7 @@ func Classify(text string) *Text {
 	t.IsQuery = t.Single && isQuery && t.Effects == 0
 	t.MayReadTable = hasWord(all, "from", "table")
 	t.TriesLock = t.Effects&TakesLock != 0 && onlyTriesLock.MatchString(shapeOf(all))
+	t.SkipsLocked = t.Effects&Locks == LocksRows && hasWord(all, "skip")
 	if t.IsQuery {
 		t.Shape, t.Table = shapeOf(all), firstTable(all)
 	} else if t.Effects&(WritesRows|ChangesCatalog) == WritesRows {

@@ -44,7 +44,9 @@ func itself(id string) string { return id }
 func (p *postgres) dsn() string { return p.Server.DSN("postgres") }
 
 func (p *postgres) pgxPool(connections string) *pgxpool.Pool {
-	pool, err := pgxpool.New(p.t.Context(), p.dsn()+"&pool_max_conns="+connections)
+	config, err := pgxpool.ParseConfig(p.dsn() + "&pool_max_conns=" + connections)
+	require.NoError(p.t, err)
+	pool, err := pgxpool.NewWithConfig(p.t.Context(), pgxcache.Watch(config))
 	require.NoError(p.t, err)
 	p.t.Cleanup(pool.Close)
 	return pool

@@ -2,6 +2,7 @@ package pgxcache
 
 import (
 	"context"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -48,6 +49,14 @@ func isNamedArgs(rewriter pgx.QueryRewriter) bool {
 		return true
 	}
 	return false
+}
+
+// hasOwnRewriter reports whether the arguments of a call include a QueryRewriter of the program.
+func hasOwnRewriter(args []any) bool {
+	return slices.ContainsFunc(args, func(arg any) bool {
+		rewriter, ok := arg.(pgx.QueryRewriter)
+		return ok && !isNamedArgs(rewriter)
+	})
 }
 
 // rewritten is a pgx.QueryRewriter that repeats the result of another one, so that this one runs only once.

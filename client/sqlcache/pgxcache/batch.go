@@ -25,7 +25,7 @@ func (c *checkout) sendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 		defer c.showBusy()()
 		return c.acquired.SendBatch(ctx, b)
 	}
-	if slices.ContainsFunc(b.QueuedQueries, hasOwnRewriter) {
+	if slices.ContainsFunc(b.QueuedQueries, func(q *pgx.QueuedQuery) bool { return hasOwnRewriter(q.Arguments) }) {
 		c.rules.ForgetSession() // the rewriter will have the connection
 	}
 	r := &batchResults{checkout: c}
@@ -43,13 +43,6 @@ func (c *checkout) sendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 	}
 	c.open = r
 	return r
-}
-
-func hasOwnRewriter(queued *pgx.QueuedQuery) bool {
-	return slices.ContainsFunc(queued.Arguments, func(arg any) bool {
-		rewriter, ok := arg.(pgx.QueryRewriter)
-		return ok && !isNamedArgs(rewriter)
-	})
 }
 
 func (r *batchResults) Tx() pgx.Tx {
@@ -100,8 +93,8 @@ func (r *batchResults) end(err error) {
 	}
 	r.rules = nil
 	defer c.closedResult()
-	if r.tx != nil && !c.isInTransaction() {
+	if r.tx != nil && !isInTransaction(c.conn) {
 		r.tx.hasEnded = true
 	}
-	rules.End(err, c.isInTransaction())
+	rules.End(err, isInTransaction(c.conn))
 }

@@ -38,13 +38,6 @@ type openResult interface {
 	abandon()
 }
 
-// physical is what a Pool keeps with one of pgx's connections.
-type physical struct {
-	*backend
-	rules   *connector.Conn
-	lastUse *pgxpool.Conn // nil if the program may have changed the connection's types since
-}
-
 func (c *checkout) IsBusy() bool {
 	stat := c.pool.bare.Stat()
 	return stat.IdleConns() == 0 && stat.TotalConns() == stat.MaxConns()
@@ -98,11 +91,10 @@ func (c *checkout) takeConn(ctx context.Context) error {
 		return result.err
 	}
 	c.acquired, c.physical = result.conn, c.pool.physicalOf(result.conn.Conn())
-	if c.pool.isHooked || !isNextUse(c.lastUse, c.acquired) { // the bare pool may have handed it out meanwhile
-		c.rules.ForgetSession()
+	c.isCheckedOut = true
+	if c.pool.isHooked || !c.knowsTypes {
 		c.readTypes()
 	}
-	c.lastUse = c.acquired
 	err := c.rules.Reset(ctx)
 	if err != nil {
 		c.release()
@@ -110,32 +102,12 @@ func (c *checkout) takeConn(ctx context.Context) error {
 	return err
 }
 
-func (p *physical) readTypes() {
-	types, areDefault := describeTypes(p.conn.TypeMap())
-	p.rules.Name, p.rules.Portable = "pgxpool "+modeOf(p.conn).String()+types, areDefault
-}
-
-func (p *Pool) physicalOf(conn *pgx.Conn) *physical {
-	data := conn.PgConn().CustomData()
-	known, ok := data[p.dataKey].(*physical)
-	if !ok {
-		b := newBackend(conn)
-		known = &physical{backend: b, rules: p.rules.NewConn(b, connector.Traits{Hooked: p.isHooked})}
-		data[p.dataKey] = known
-	}
-	return known
-}
-
 // unwrap says that the program has got pgx's own connection.
 func (c *checkout) unwrap() {
 	if !c.isReleased {
 		c.rules.Unwrap()
-		c.lastUse = nil
+		c.knowsTypes = false
 	}
-}
-
-func (c *checkout) isInTransaction() bool {
-	return !c.conn.IsClosed() && c.conn.PgConn().TxStatus() != 'I'
 }
 
 // prepare brings the connector's view of the transaction up to date before a statement. It returns false if pgx will refuse the
@@ -144,7 +116,7 @@ func (c *checkout) prepare(ctx context.Context) bool {
 	if c.isReleased || c.open != nil || c.conn.IsClosed() {
 		return false
 	}
-	c.rules.Observe(ctx, c.isInTransaction())
+	c.rules.Observe(ctx, isInTransaction(c.conn))
 	return true
 }
 
@@ -177,22 +149,18 @@ func (c *checkout) release() {
 	}
 	defer c.acquired.Release()
 	c.leave()
-	if c.conn.PgConn().IsBusy() || c.isInTransaction() { // the pool would close it too, but only after the barrier
+	if c.conn.PgConn().IsBusy() || isInTransaction(c.conn) { // the pool would close it too, but only after the barrier
 		c.Discard()
 	}
 	c.finish()
-	if c.lastUse == nil {
-		c.readTypes()
-	}
-	if !c.conn.IsClosed() {
-		c.rules.Return(c.conn.PgConn().CleanupDone())
-	}
+	c.offerSession()
 }
 
 func (c *checkout) hijack() *pgx.Conn {
 	if !c.isReleased {
 		c.leave()
 		c.finish()
+		c.isCheckedOut = false // so the watcher reports its further statements
 	}
 	return c.acquired.Hijack()
 }
@@ -205,6 +173,6 @@ func (c *checkout) leave() {
 }
 
 func (c *checkout) finish() {
-	c.rules.Observe(context.Background(), c.isInTransaction())
+	c.rules.Observe(context.Background(), isInTransaction(c.conn))
 	c.rules.Finish()
 }

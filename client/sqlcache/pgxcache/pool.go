@@ -22,6 +22,7 @@ import (
 // arguments, and a write returns once every instance of the program will read it, as [sqlcache.Connector] describes.
 type Pool struct {
 	bare     *pgxpool.Pool
+	watcher  *watcher
 	own      ownPools
 	rules    *connector.Connector
 	dataKey  string // in the custom data of each connection
@@ -31,12 +32,15 @@ type Pool struct {
 
 var poolCount atomic.Int64
 
-// Wrap returns a pool that caches the queries of another one. It does not connect. Create one, and use it in place of
-// the bare pool. Outside of the client's Update, a write through the bare pool counts as one of another program, which
-// cached queries show only after some milliseconds.
+// Wrap returns a pool that caches the queries of another one, which must have been created with [Watch].
+// It does not connect. Create one, and use it in place of the bare pool.
 //
-// The result opens up to two connections of its own, with the configuration of the bare pool. A nil argument or a negative option
-// is an error that wraps client.ErrInvalid.
+// The bare pool stays usable, for example by a job queue. It caches nothing, but its writes wait for the
+// follower like those of the wrapper, unless their context is from [sqlcache.Eventual]. Its locks and SETs
+// count too.
+//
+// The result opens up to two connections of its own, with the configuration of the bare pool. A pool
+// without Watch, a nil argument or a negative option is an error that wraps client.ErrInvalid.
 func Wrap(c *client.Client, pool *pgxpool.Pool, o sqlcache.Options) (*Pool, error) {
 	if err := connector.Options(o).Check(c); err != nil {
 		return nil, err
@@ -44,17 +48,35 @@ func Wrap(c *client.Client, pool *pgxpool.Pool, o sqlcache.Options) (*Pool, erro
 	if pool == nil {
 		return nil, fmt.Errorf("%w: pgxcache.Wrap needs a pool", client.ErrInvalid)
 	}
+	config := pool.Config()
+	watcher := watcherIn(config.ConnConfig.Tracer)
+	if watcher == nil {
+		return nil, notWatchedError(config)
+	}
 	own, err := openOwnPools(pool)
 	if err != nil {
 		return nil, err
 	}
-	return &Pool{
+	p := &Pool{
 		bare:     pool,
+		watcher:  watcher,
 		own:      own,
 		rules:    connector.New(c, own.forConnector(), connector.Options(o)),
 		dataKey:  fmt.Sprint("leasecache.pgxcache.pool", poolCount.Add(1)),
-		isHooked: hasHooks(pool.Config()),
-	}, nil
+		isHooked: hasHooks(config),
+	}
+	watcher.attach(p)
+	return p, nil
+}
+
+// notWatchedError returns the error of Wrap for a pool that was created without Watch.
+func notWatchedError(config *pgxpool.Config) error {
+	line := "pgxpool.NewWithConfig(ctx, pgxcache.Watch(config))"
+	if config.New2Options != nil {
+		line = "pgxpool.New2(ctx, dsn, pgxcache.WatchOptions(options))"
+	}
+	return fmt.Errorf("%w: pgxcache.Wrap must see the statements that use the pool directly; "+
+		"set your own tracer first, and then create the pool with: pool, err := %s", client.ErrInvalid, line)
 }
 
 // hasHooks reports whether a function of the program may change the session of a connection between two uses.
@@ -68,9 +90,16 @@ var errClosed = errors.New("leasecache: the pool of pgxcache.Wrap is closed")
 // Close closes the connections that Wrap has opened, and lets further calls fail. The bare pool stays open.
 func (p *Pool) Close() {
 	p.isClosed.Store(true)
+	p.watcher.detach(p)
 	p.rules.Close()
 	p.own.close()
 }
+
+// Stat returns the statistics of the bare pool. They do not include the connections that Wrap has opened.
+func (p *Pool) Stat() *pgxpool.Stat { return p.bare.Stat() }
+
+// Config returns a copy of the configuration of the bare pool.
+func (p *Pool) Config() *pgxpool.Config { return p.bare.Config() }
 
 func (p *Pool) checkOut(ctx context.Context) (*checkout, error) {
 	c := &checkout{pool: p}

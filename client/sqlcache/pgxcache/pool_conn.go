@@ -21,7 +21,7 @@ func (c *PoolConn) Conn() *pgx.Conn {
 	return c.checkout.acquired.Conn()
 }
 
-// Hijack removes the connection from its pool, and returns it. Its further writes count as those of another program.
+// Hijack removes the connection from its pool, and returns it. Its further statements count as those of the bare pool.
 func (c *PoolConn) Hijack() *pgx.Conn { return c.checkout.hijack() }
 
 // Query is like Pool.Query.

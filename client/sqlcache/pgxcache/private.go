@@ -7,20 +7,12 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"unsafe"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
-	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // pgx offers no way to ask for these things. If its private fields change, each result errs on the safe side, and a test fails.
-
-// isNextUse reports whether the pool has handed a connection to nobody else between two uses. The pool takes the handles of one
-// connection from an array, from the last to the first. So the result is also false once in 128 uses, when the next array begins.
-func isNextUse(last, next *pgxpool.Conn) bool {
-	return uintptr(unsafe.Pointer(next))+unsafe.Sizeof(*next) == uintptr(unsafe.Pointer(last))
-}
 
 // preparedText returns the text of the statement that the program has prepared under a name, or else its argument. A name that is
 // taken for a text counts as a write.
@@ -34,7 +26,7 @@ func preparedText(conn *pgx.Conn, name string) (text string) {
 }
 
 // unknownCommit stands for a commit whose text is not known. It counts as a write with all effects.
-const unknownCommit = "DO $$ $$; COMMIT"
+const unknownCommit = unknownText + "; COMMIT"
 
 // txOptionsOf returns what the program has given to Batch.BeginTx.
 func txOptionsOf(b *pgx.Batch) (commitQuery string, beginsTx bool) {

@@ -13,7 +13,7 @@ import (
 
 // These tests fail if a new pgx has other private fields.
 
-func TestUsesAndPreparedStatementsAreFound(t *testing.T) {
+func TestPreparedStatementsAreFound(t *testing.T) {
 	dsn, ok := database.Postgres.DSN(t)
 	if !ok {
 		t.SkipNow()
@@ -21,18 +21,11 @@ func TestUsesAndPreparedStatementsAreFound(t *testing.T) {
 	pool, err := pgxpool.New(t.Context(), dsn+"&pool_max_conns=1")
 	require.NoError(t, err)
 	defer pool.Close()
-	var uses [3]*pgxpool.Conn
-	for i := range uses {
-		require.NoError(t, pool.AcquireFunc(t.Context(), func(conn *pgxpool.Conn) error {
-			uses[i] = conn
-			_, err := conn.Conn().Prepare(t.Context(), "one", "SELECT 1")
-			require.Equal(t, []string{"SELECT 1", "two"}, []string{preparedText(conn.Conn(), "one"), preparedText(conn.Conn(), "two")})
-			return err
-		}))
-	}
-	require.True(t, isNextUse(uses[0], uses[1]))
-	require.False(t, isNextUse(uses[0], uses[2]))
-	require.False(t, isNextUse(nil, uses[0]))
+	require.NoError(t, pool.AcquireFunc(t.Context(), func(conn *pgxpool.Conn) error {
+		_, err := conn.Conn().Prepare(t.Context(), "one", "SELECT 1")
+		require.Equal(t, []string{"SELECT 1", "two"}, []string{preparedText(conn.Conn(), "one"), preparedText(conn.Conn(), "two")})
+		return err
+	}))
 }
 
 func TestTheTransactionOfABatchIsFound(t *testing.T) {

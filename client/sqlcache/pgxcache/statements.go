@@ -83,12 +83,15 @@ func (c *checkout) copyFrom(ctx context.Context, table pgx.Identifier, columns [
 		defer c.showBusy()()
 		return c.acquired.CopyFrom(ctx, table, columns, rows)
 	}
-	_, err = c.rules.Exec(ctx, "COPY "+table.Sanitize()+" FROM STDIN", func() (driver.Result, error) {
+	_, err = c.rules.Exec(ctx, copyText(table), func() (driver.Result, error) {
 		count, err = c.conn.CopyFrom(ctx, table, columns, rows)
 		return driver.RowsAffected(count), err
 	})
 	return count, err
 }
+
+// copyText returns a statement with the effects of a call of CopyFrom.
+func copyText(table pgx.Identifier) string { return "COPY " + table.Sanitize() + " FROM STDIN" }
 
 func (c *checkout) query(ctx context.Context, sql string, args []any) (pgx.Rows, error) {
 	if c.acquired != nil && (ctx.Err() != nil || !c.prepare(ctx)) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlcache/pgxcache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/internal/test/database"
@@ -49,7 +50,7 @@ func withWriter(t *testing.T, mode pgx.QueryExecMode, test func(w *writer)) {
 		nc, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return countedConn{nc, &w.writes}, err
 	}
-	w.pool, err = pgxpool.NewWithConfig(t.Context(), config)
+	w.pool, err = pgxpool.NewWithConfig(t.Context(), pgxcache.Watch(config)) // its tracer must not cost a round trip
 	require.NoError(t, err)
 	t.Cleanup(w.pool.Close)
 	w.f = pgxfence.New(w.pool, sqlfence.Options{})

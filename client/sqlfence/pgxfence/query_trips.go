@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/groups"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -103,8 +104,10 @@ func (r *route) run(ctx context.Context, l load, trip groups.Trip[load, loaded])
 //	1: a hook sets Ann's tenant on the connection. 2: Bob's statement runs there.
 func seesCallers(pool *pgxpool.Pool) bool {
 	config := pool.Config()
+	_, isPassive := config.ConnConfig.Tracer.(hook.PassiveTracer)
+	hasOwnTracer := config.ConnConfig.Tracer != nil && !isPassive
 	//lint:ignore SA1019 programs still set BeforeAcquire
-	return config.BeforeAcquire != nil || config.PrepareConn != nil || config.ConnConfig.Tracer != nil
+	return config.BeforeAcquire != nil || config.PrepareConn != nil || hasOwnTracer
 }
 
 // rowsOf runs a request whose collector was made for V.

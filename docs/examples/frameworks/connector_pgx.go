@@ -12,13 +12,23 @@ import (
 	"github.com/leasecache/leasecache/docs/examples/frameworks/pgxqueries"
 )
 
-// Catalog is a service on pgx's own pool, with the queries that `sqlc generate` makes for pgx/v5. Only NewCatalog knows of the cache.
+// Catalog is a service on pgx's own pool, with the queries that `sqlc generate` makes for pgx/v5. Only OpenPool and
+// NewCatalog know of the cache.
 type Catalog struct {
 	pool    *pgxcache.Pool
 	queries *pgxqueries.Queries
 }
 
-// NewCatalog caches the queries of a pool.
+// OpenPool takes the place of pgxpool.New. Its result is an ordinary pool, which can later be wrapped.
+func OpenPool(ctx context.Context, dsn string) (*pgxpool.Pool, error) {
+	config, err := pgxpool.ParseConfig(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return pgxpool.NewWithConfig(ctx, pgxcache.Watch(config))
+}
+
+// NewCatalog caches the queries of a pool from OpenPool.
 func NewCatalog(c *client.Client, pool *pgxpool.Pool) (*Catalog, error) {
 	cached, err := pgxcache.Wrap(c, pool, sqlcache.Options{})
 	if err != nil {

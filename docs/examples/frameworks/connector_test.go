@@ -6,7 +6,6 @@ import (
 
 	"entgo.io/ent/dialect"
 	entsql "entgo.io/ent/dialect/sql"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect/pgdialect"
@@ -37,7 +36,7 @@ func TestConnector(t *testing.T) {
 	engine, err := CachedXORM(dsn)
 	require.NoError(t, err)
 	defer engine.Close()
-	pool, err := pgxpool.New(ctx, dsn)
+	pool, err := OpenPool(ctx, dsn)
 	require.NoError(t, err)
 	defer pool.Close()
 	catalog, err := NewCatalog(c, pool)

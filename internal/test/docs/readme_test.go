@@ -36,8 +36,11 @@ func main() {
 	%s
 	fmt.Println(cents, err)
 	fmt.Println(prices.Get(ctx, 7))
-	%s
-	fmt.Println(err, cached.QueryRow(ctx, "SELECT cents FROM product WHERE id = $1", 7).Scan(&cents))
+	{
+		config := pool.Config()
+		%s
+		fmt.Println(err, cached.QueryRow(ctx, "SELECT cents FROM product WHERE id = $1", 7).Scan(&cents))
+	}
 	fmt.Println(cents)
 }`
 

@@ -38,12 +38,16 @@ const (
 )
 
 func openFrontEnds(c *client.Client, dsn string) (*frontEnds, error) {
-	bare, err := pgxpool.New(context.Background(), dsn)
+	config, err := pgxpool.ParseConfig(dsn)
+	if err != nil {
+		return nil, err
+	}
+	bare, err := pgxpool.NewWithConfig(context.Background(), pgxcache.Watch(config))
 	if err != nil {
 		return nil, err
 	}
 	f := &frontEnds{bare: bare, client: c, fence: pgxfence.New(bare, sqlfence.Options{})}
-	f.db = sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*bare.Config().ConnConfig), sqlcache.Options{}))
+	f.db = sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*config.ConnConfig), sqlcache.Options{}))
 	f.pool, err = pgxcache.Wrap(c, bare, sqlcache.Options{})
 	return f, err
 }
@@ -58,6 +62,15 @@ func (f *frontEnds) close() {
 func (f *frontEnds) read(ctx context.Context, way int, row *row) ([]byte, error) {
 	found, err := f.run(ctx, way, queriesOfARow[row.id%int64(len(queriesOfARow))], row.id)
 	return row.value(found[row.id]), err
+}
+
+// claim locks a row on the bare pool, as a job queue does, and returns the version that it has found, or 0.
+func (f *frontEnds) claim(ctx context.Context, row *row) (version int64) {
+	const text = "SELECT version FROM item WHERE id = $1 FOR UPDATE SKIP LOCKED"
+	if f.bare.QueryRow(ctx, text, row.id).Scan(&version) != nil {
+		return 0
+	}
+	return version
 }
 
 // increment returns no versions after an error.

@@ -92,7 +92,7 @@ func workloadsOf(o options) []workload {
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
 		{cachedQueries, 1, 100 * ms, queryWriter, []string{
 			"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations,
-			connectorHits, poolHits, connectorsPages, connectorConfirmed, spinningMemoryHits,
+			connectorHits, poolHits, connectorsPages, connectorConfirmed, claimedJobs, spinningMemoryHits,
 		}},
 		{durableKeeper, keepers, 20 * ms, keeper, []string{durableSteps, survivedKillAll}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},

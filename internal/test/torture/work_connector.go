@@ -15,6 +15,7 @@ const (
 	connectorHits      = "cached queries: hits of the connector"
 	poolHits           = "cached queries: hits of the wrapped pool"
 	connectorConfirmed = "cached queries: confirmed writes of the connector"
+	claimedJobs        = "cached queries: reads after a claim on the bare pool"
 )
 
 // connectorWriter writes and reads through sqlcache.Connector and pgxcache.Wrap, and also writes with Update. A version
@@ -66,6 +67,15 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 			read(a, row, written[row.id])
 		}
 	}
+	runJob := func(worker *app, row *row) { // no barrier follows its transaction, so only the claim protects it
+		read(worker, row, 0)
+		written, _ := increment(r.ctx, r.db, []int64{row.id})
+		r.committed(written, "the transaction of a job")
+		if claimed := ends[worker].claim(r.ctx, row); claimed > 0 {
+			read(worker, row, claimed)
+			r.figures.add(claimedJobs, 1)
+		}
+	}
 	besideReaders := spinningReaders(r, rng)
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
@@ -94,5 +104,6 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 		for _, row := range r.queried.rows {
 			read(pick(rng, r.apps...), row, 0)
 		}
+		runJob(pick(rng, r.apps...), changed)
 	}
 }

@@ -76,6 +76,12 @@ func (q *Queue) Await(ctx context.Context, b *Barrier, spare track.Conn) {
 	}
 }
 
+// AwaitWithoutDebt waits like Await, but leaves the client its hits if the barrier does not pass in time.
+func (q *Queue) AwaitWithoutDebt(ctx context.Context, b *Barrier) {
+	late := q.isWorthWaiting(nil) && q.wait(ctx, b, nil)
+	_ = q.troubleWith(b, late) // it only spares the next writes their wait
+}
+
 func (q *Queue) isWorthWaiting(spare track.Conn) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -24,15 +24,21 @@ func isEventual(ctx context.Context) bool { return ctx.Value(eventualKey{}) != n
 
 // effectsOf returns what a statement may change or lock. It may wait for the catalog.
 func (c *Conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
+	return c.effectsWith(s, func() sqldeps.Effects { return c.connector.functions.await(ctx).EffectsOf(s.Text) })
+}
+
+// effectsWith is effectsOf with a function that finds the effects of what the statement calls. That
+// function is called only if they matter.
+func (c *Conn) effectsWith(s *statement, ofCalls func() sqldeps.Effects) sqldeps.Effects {
 	switch {
 	case s.Fetches && c.pending&sqldeps.Locks != 0: // a cursor locks its rows only now
-		return s.Effects | sqldeps.TakesLock | c.connector.functions.await(ctx).EffectsOf(s.Text)
+		return s.Effects | sqldeps.TakesLock | ofCalls()
 	case !s.MayCall():
 		return s.Effects
 	case c.pending&sqldeps.DefinesFunctions != 0: // no other connection sees those yet
 		return s.Effects | sqldeps.Anything | sqldeps.LocksSession
 	}
-	return s.Effects | c.connector.functions.await(ctx).EffectsOf(s.Text)
+	return s.Effects | ofCalls()
 }
 
 // effectsBefore is effectsOf for a query that has not been sent. It spares most of them the wait for the catalog.
@@ -76,12 +82,7 @@ func (c *Conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, f
 		return nil
 	}
 	granted := grantsLock(effects, found)
-	if isEventual(ctx) && err == nil && !granted && effects&^sqldeps.LocksRows == sqldeps.WritesRows {
-		c.eventual = true
-	} else {
-		c.addPending(s, effects)
-	}
-	c.locked = c.locked || effects&sqldeps.LocksSession != 0
+	c.record(ctx, s, effects, granted, err)
 	switch {
 	case s.Controls && err == nil:
 		c.state = s.Leaves
@@ -95,6 +96,17 @@ func (c *Conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, f
 		c.gotLock()
 	}
 	return own
+}
+
+// record adds the effects of a finished statement to those that the next commit will apply. granted says
+// whether the statement has obtained a lock.
+func (c *Conn) record(ctx context.Context, s *statement, effects sqldeps.Effects, granted bool, err error) {
+	if effects&^sqldeps.LocksRows == sqldeps.WritesRows && err == nil && !granted && isEventual(ctx) {
+		c.eventual = true
+	} else {
+		c.addPending(s, effects)
+	}
+	c.locked = c.locked || effects&sqldeps.LocksSession != 0
 }
 
 func (c *Conn) addPending(s *statement, effects sqldeps.Effects) {
@@ -111,9 +123,12 @@ func grantsLock(effects sqldeps.Effects, found bool) bool {
 // gotLock lets the program read what the last holder of a lock has written. It does not wait, because others may wait for the lock.
 //
 //	1: A commits, which frees its lock, and waits for its barrier. 2: B gets the lock. 3: B reads through the pool, and hits. 4: B overwrites A's change.
-func (c *Conn) gotLock() {
-	b := c.connector.barriers
-	b.Owe(b.Request(barrier.Scope{Server: c.server.name}))
+func (c *Conn) gotLock() { c.connector.barriers.Owe(c.requestBarrier(false)) }
+
+// requestBarrier returns a barrier that follows all commits so far on the connection's server. With
+// catalog, it also covers DDL.
+func (c *Conn) requestBarrier(catalog bool) *barrier.Barrier {
+	return c.connector.barriers.Request(barrier.Scope{Catalog: catalog, Server: c.server.name})
 }
 
 // settle applies the pending effects whenever they may have been committed. err is the error of that step. It returns their barrier,
@@ -129,7 +144,7 @@ func (c *Conn) settle(err error) (own *barrier.Barrier) {
 		c.connector.functions.forget()
 	}
 	if c.pending&sqldeps.WritesRows != 0 {
-		own = c.connector.barriers.Request(barrier.Scope{Catalog: c.pending&sqldeps.ChangesCatalog != 0, Server: c.server.name})
+		own = c.requestBarrier(c.pending&sqldeps.ChangesCatalog != 0)
 	}
 	if c.state == sqldeps.Idle {
 		c.pending = 0

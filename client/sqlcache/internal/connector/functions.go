@@ -97,6 +97,11 @@ func (f *functions) await(ctx context.Context) sqldeps.Functions {
 	if !f.tracked.CatchUp(ctx, track.Within(ctx, f.patience)) {
 		return nil
 	}
+	return f.awaitCatalog(ctx)
+}
+
+// awaitCatalog is await without the check for a newer announcement, so it never waits for the cache.
+func (f *functions) awaitCatalog(ctx context.Context) sqldeps.Functions {
 	r := f.current()
 	if r.found.Load() == nil {
 		select {

@@ -9,16 +9,16 @@ import (
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
 func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, all *returnedConns, other *returnedConn,
-	s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
+	s *statement, r *watchedRows, effects sqldeps.Effects, err error, holdsLock, mayHoldLock bool) {
 	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
-	mutant.New("Q34: Eventual covers more than rows").In((*Conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
+	mutant.New("Q34: Eventual covers more than rows").In((*Conn).record).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
 	mutant.New("Q34: Eventual covers a failed commit").In((*Conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
 	mutant.New("Q24: a lock needs no barrier").In((*Conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
 	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.Opaque).Args("-test.run=Q26_")
 	mutant.New("Q20: a write returns without a barrier").In((*Conn).settle).Never(c.pending&sqldeps.WritesRows != 0).Args("-test.run=Q20_Every")
 	mutant.New("Q20: a commit returns without a barrier").In((*Conn).ended).Skip(func() { c.await(ctx, c.settle(err)) }).Args("-test.run=Q20_Every")
-	mutant.New("Q20: a function only reads").In((*Conn).effectsOf).Never(s.MayCall()).Args("-test.run=Q20_Every")
+	mutant.New("Q20: a function only reads").In((*Conn).effectsWith).Never(s.MayCall()).Args("-test.run=Q20_Every")
 	mutant.New("Q20: the barrier of a query comes before its commit").In((*query).pass).Always(effects == 0 && !s.Controls).Args("-test.run=Q20_Barrier")
 	mutant.New("Q22: a connector uses the cache after a late barrier").In((*query).examine).Never(k.barriers.IsBehind()).Args("-test.run=Q20_Every")
 	mutant.New("Q23: a transaction uses the cache").In((*query).examine).Never(q.conn.state != sqldeps.Idle).Args("-test.run=Q23_")
@@ -30,6 +30,9 @@ func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, all *retu
 		Never(other.standIn.keyScope() != all.newest.standIn.keyScope()).Args("-test.run=Q41_")
 	mutant.New("Q41: a pool with hooks has a stand-in").In((*Conn).Return).Never(c.Hooked).Args("-test.run=Q41_")
 	mutant.New("Q42: a load takes any connection").In((*query).takeEqualConn).Never(c.keyScope() != q.conn.keyScope()).Args("-test.run=Q42_")
+	mutant.New("Q46: a claim of the bare pool needs no barrier").In((*Conn).AfterBypass).Never(mayHoldLock).Args("-test.run=Q46_")
+	mutant.New("Q46: a lock of the bare pool owes nothing").In((*Conn).AfterBypass).Skip(c.gotLock).Args("-test.run=Q46_")
+	mutant.New("Q46: a late claim owes nothing").In((*Conn).AfterBypass).Never(holdsLock).Args("-test.run=Q46_")
 	mutant.New("Q45: an update returns without a barrier").In((*Connector).AwaitUpdate).
 		Always(isEventual(ctx)).Args("-test.run=Q45_")
 }

@@ -32,6 +32,9 @@ func (c *Conn) alterSession() { c.session, c.altered = session{wasAltered: true}
 // ForgetSession drops what is known of the session's settings, after a use of the connection that the connector has not seen.
 func (c *Conn) ForgetSession() { c.session = session{wasAltered: c.session.wasAltered} }
 
+// IsSessionAltered reports whether a statement may have changed the session since it was last read.
+func (c *Conn) IsSessionAltered() bool { return c.session.wasAltered }
+
 // sessionLife is for what changes without a statement that shows it, such as a reload of the server's configuration.
 const sessionLife = 10 * time.Second
 

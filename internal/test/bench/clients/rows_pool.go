@@ -71,7 +71,11 @@ func (s *sides) startFollowed(ctx context.Context) (node string, _ *pgxpool.Pool
 	ctx, stop := context.WithCancel(ctx)
 	s.afterRow = append(s.afterRow, func() { _ = postgres.Stop() }, stop) // it has only this table
 	dsn, mapping := postgres.DSN("postgres"), filepath.Join(s.dir, "items.toml")
-	pool, err := pgxpool.New(ctx, dsn)
+	config, err := pgxpool.ParseConfig(dsn)
+	if err != nil {
+		return "", nil, err
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, pgxcache.Watch(config))
 	if err != nil {
 		return "", nil, err
 	}
