@@ -239,13 +239,20 @@ func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64,
 	return next, seen
 }
 
-// write uses the old record again if the new one fits well, so that a busy key leaves no gaps. old may be nil.
+// write stores an item and charges it to the disk budget. old is the key's record, or nil.
 func (s *Shard) write(old record, key []byte, it *lease.Item) record {
+	r := s.place(old, key, it)
+	s.store.volume.accept(r.rowSize())
+	return r
+}
+
+// place stores an item in the old record if it fits well, so that a busy key leaves no gaps, and
+// otherwise in a new record.
+func (s *Shard) place(old record, key []byte, it *lease.Item) record {
 	size := atKey + len(key) + len(it.Value)
 	if size == len(old) {
 		copy(old.value(), it.Value)
 		s.writeHead(old, it)
-		s.store.volume.accept(old.rowSize())
 		return old
 	}
 	var r record
@@ -261,7 +268,6 @@ func (s *Shard) write(old record, key []byte, it *lease.Item) record {
 	copy(r.value(), it.Value)
 	r.setHead(it)
 	s.insert(s.spaceOf(key), r)
-	s.store.volume.accept(r.rowSize())
 	return r
 }
 
