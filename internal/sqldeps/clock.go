@@ -65,11 +65,11 @@ func walk(v reflect.Value, depth int, yield func(reflect.Value) bool) bool {
 		case *time.Time:
 			return yield(v.Elem())
 		case driver.Valuer:
-			if value, err := arg.Value(); err == nil {
+			if value, ok := tryValue(arg); ok {
 				return walk(reflect.ValueOf(value), depth+1, yield)
 			}
 		case fmt.Stringer:
-			if !yield(reflect.ValueOf(arg.String())) {
+			if text, ok := tryString(arg); ok && !yield(reflect.ValueOf(text)) {
 				return false
 			}
 		}
@@ -96,6 +96,19 @@ func walk(v reflect.Value, depth int, yield func(reflect.Value) bool) bool {
 		return yield(v)
 	}
 	return true
+}
+
+// tryValue calls a method that the driver might not call itself, so a panic only counts as a failure.
+func tryValue(arg driver.Valuer) (_ driver.Value, ok bool) {
+	defer func() { _ = recover() }()
+	value, err := arg.Value()
+	return value, err == nil
+}
+
+// tryString is like tryValue, for the method String.
+func tryString(arg fmt.Stringer) (_ string, ok bool) {
+	defer func() { _ = recover() }()
+	return arg.String(), true
 }
 
 // clockCall matches the functions and keywords that read the clock.

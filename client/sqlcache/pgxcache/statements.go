@@ -12,17 +12,19 @@ import (
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
-// The advice for queries that are not cached because of their form. Operators see it in `leasectl top` and on the dashboard.
-const (
-	adviceOptions  = "the call has a query mode or result formats: set the mode in the configuration of the pool"
-	adviceRewriter = "a QueryRewriter of the program changes the statement: pass plain arguments, or pgx.NamedArgs"
-	adviceName     = "the call names a prepared statement: pass its text"
+// The forms of a call that prevent caching.
+var (
+	hasOptions = connector.NewObstacle("call form", "the call has a query mode or result formats",
+		"set the mode in the configuration of the pool")
+	hasRewriter = connector.NewObstacle("call form", "a QueryRewriter of the program changes the statement",
+		"pass plain arguments, or pgx.NamedArgs")
+	namesPrepared = connector.NewObstacle("call form", "the call names a prepared statement", "pass its text")
 )
 
 // call is one statement of the program. It implements connector.Sender.
 type call struct {
 	arguments // for the connector
-	obstacle  string
+	obstacle  *connector.Obstacle
 
 	checkout *checkout
 	sql      string // for pgx
@@ -32,7 +34,7 @@ type call struct {
 func (c *checkout) newCall(ctx context.Context, sql string, all []any) *call {
 	k := &call{arguments: splitArguments(ctx, sql, all), checkout: c, sql: sql, all: all}
 	if len(k.options) > 0 {
-		k.obstacle = adviceOptions
+		k.obstacle = hasOptions
 	}
 	return k
 }
@@ -45,10 +47,10 @@ func (k *call) resolve(ctx context.Context) {
 		result.text, result.values, result.err = k.rewriter.RewriteQuery(ctx, conn, k.text, k.values)
 		k.checkout.rules.ForgetSession() // the rewriter has had the connection
 		k.all = slices.Concat(k.options, []any{result}, k.values)
-		k.text, k.obstacle = result.text, adviceRewriter
+		k.text, k.obstacle = result.text, hasRewriter
 	}
 	if text := preparedText(conn, k.text); text != k.text {
-		k.text, k.obstacle = text, adviceName
+		k.text, k.obstacle = text, namesPrepared
 	}
 }
 

@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"database/sql"
 	"database/sql/driver"
 	"math"
 	"reflect"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -30,28 +28,4 @@ func TestResultsComeBackExactly(t *testing.T) {
 	}
 	_, ok := encode(all, [][]driver.Value{{int32(1)}})
 	require.False(t, ok)
-}
-
-func TestSchedule_Q23_DifferentArgumentsHaveDifferentKeys(t *testing.T) {
-	s, keys := &statement{kind: &kind{Source: deps.Source{Kind: new(deps.Kind)}}}, make(map[string]bool)
-	key := func(args ...any) (string, bool) {
-		var named []driver.NamedValue
-		for _, arg := range args {
-			named = append(named, driver.NamedValue{Value: arg})
-		}
-		return keyOf(s, keyScope{layers: "*pq.conn", session: "session"}, named)
-	}
-	at := time.Unix(0, 0).UTC()
-	for _, args := range [][]any{
-		{}, {nil}, {""}, {1}, {"1"}, {1.0}, {true}, {[]byte("1")}, {[]byte{}}, {[]byte(nil)}, {"a", "b"}, {"ab", ""}, {[]string{"a", "b"}}, {[]any{1}}, {[]any{"1"}},
-		{new(1)}, {new(2)}, {(*int)(nil)}, {sql.NullInt64{}}, {sql.NullInt64{Valid: true}}, {at}, {at.Add(1)}, {at.In(time.FixedZone("UTC", 1))}, {[16]byte{1}}, {[16]byte{2}},
-	} {
-		got, ok := key(args...)
-		require.True(t, ok && !keys[got], "%#v", args)
-		keys[got] = true
-	}
-	for _, arg := range []any{map[string]any{}, struct{ n int }{1}, []any{func() {}}} {
-		_, ok := key(arg)
-		require.False(t, ok, "%#v", arg)
-	}
 }

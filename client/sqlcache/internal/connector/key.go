@@ -5,13 +5,11 @@ import (
 	"database/sql/driver"
 	"encoding"
 	"encoding/base64"
+	"fmt"
 	"hash"
-	"math"
-	"reflect"
 	"runtime/debug"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -47,21 +45,25 @@ type keyHasher struct {
 
 var keyHashers = sync.Pool{New: func() any { return &keyHasher{Hash: sha256.New()} }}
 
-// keyOf returns the cache key of a statement with its arguments. It returns false if an argument cannot be spelled exactly. No marker
-// has such a key, because the name of a kind has no dot.
-func keyOf(s *statement, scope keyScope, args []driver.NamedValue) (key string, ok bool) {
+// keyOf returns the cache key of a statement with its arguments. It fails if the key cannot represent an
+// argument exactly. No marker has such a key, because the name of a kind contains no dot.
+func keyOf(s *statement, scope keyScope, args []driver.NamedValue) (string, error) {
 	h := keyHashers.Get().(*keyHasher)
 	defer keyHashers.Put(h)
 	h.start(s, scope)
 	h.writer = writer{bytes: h.bytes[:0]}
-	for _, arg := range args {
-		h.failed = h.failed || arg.Name != ""
-		h.argument(reflect.ValueOf(arg.Value), 0)
+	for i, arg := range args {
+		if arg.Name != "" {
+			return "", fmt.Errorf("argument %d is a sql.NamedArg", i+1)
+		}
+		if err := h.checkedArgument(arg.Value); err != nil {
+			return "", fmt.Errorf("argument %d, of type %T, %w", i+1, arg.Value, err)
+		}
 	}
 	h.Write(h.bytes)
 	h.bytes = append(append(append(h.bytes[:0], sqldeps.Prefix...), s.kind.Name...), ':')
 	h.bytes = base64.RawURLEncoding.AppendEncode(h.bytes, h.Sum(h.sum[:0]))
-	return string(h.bytes), !h.failed
+	return string(h.bytes), nil
 }
 
 func (h *keyHasher) start(s *statement, scope keyScope) {
@@ -76,61 +78,5 @@ func (h *keyHasher) start(s *statement, scope keyScope) {
 	h.Write(h.bytes)
 	if state, err := h.Hash.(encoding.BinaryMarshaler).MarshalBinary(); err == nil {
 		s.keyStart.Store(&keyStart{scope, state})
-	}
-}
-
-// argument writes a type and a value. lib/pq gets only the types of driver.Value, but pgx takes any.
-func (w *writer) argument(v reflect.Value, depth int) {
-	const maxDepth = 8
-	w.failed = w.failed || depth == maxDepth
-	if w.failed || !v.IsValid() {
-		w.text("")
-		return
-	}
-	w.text(v.Type().String())
-	w.text(v.Type().PkgPath())
-	kind := v.Kind()
-	isNil := (kind == reflect.Pointer || kind == reflect.Interface || kind == reflect.Slice) && v.IsNil()
-	w.flag(isNil)
-	if isNil {
-		return
-	}
-	switch arg := v.Interface().(type) {
-	case time.Time:
-		w.text(arg.Format("2006-01-02 15:04:05.999999999 -07:00:00 MST"))
-		return
-	case driver.Valuer:
-		if kind == reflect.Interface {
-			break
-		}
-		value, err := arg.Value()
-		w.failed = err != nil
-		w.argument(reflect.ValueOf(value), depth+1)
-		if kind == reflect.Struct || kind == reflect.Pointer || kind == reflect.Map {
-			return
-		}
-	}
-	switch {
-	case kind == reflect.Bool:
-		w.flag(v.Bool())
-	case v.CanInt():
-		w.number(v.Int())
-	case v.CanUint():
-		w.number(int64(v.Uint()))
-	case v.CanFloat():
-		w.number(int64(math.Float64bits(v.Float())))
-	case kind == reflect.String:
-		w.text(v.String())
-	case kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
-		w.text(string(v.Bytes()))
-	case kind == reflect.Slice, kind == reflect.Array:
-		w.number(int64(v.Len()))
-		for i := range v.Len() {
-			w.argument(v.Index(i), depth+1)
-		}
-	case kind == reflect.Pointer, kind == reflect.Interface:
-		w.argument(v.Elem(), depth+1)
-	default:
-		w.failed = true
 	}
 }

@@ -27,8 +27,8 @@ type Call struct {
 	Args []driver.NamedValue
 	// Sender sends the statement as the program has written it, if Backend.Send would not. It may be nil.
 	Sender Sender
-	// Obstacle is the advice for a call that must not be cached because of its form. It may be empty.
-	Obstacle string
+	// Obstacle is set if the form of the call prevents caching.
+	Obstacle *Obstacle
 }
 
 // Sender is like Backend.Send, for one text.
@@ -114,9 +114,9 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 		return cause
 	}
 	settings := c.session.settings
-	key, ok := keyOf(s, keyScope{c.Name, session, settings}, q.Args)
-	if !ok {
-		s.kind.payoff.Advise(adviceArgument)
+	key, err := keyOf(s, keyScope{c.Name, session, settings}, q.Args)
+	if err != nil {
+		c.connector.reportObstacle(s.kind, unusableArgument, err)
 		return client.MissRefused
 	}
 	q.key = key
@@ -151,11 +151,11 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 	case q.conn.Opaque:
 		s.kind.payoff.Advise(adviceWrapper)
 		return "", client.MissRefused
-	case q.Obstacle != "":
-		s.kind.payoff.Advise(q.Obstacle)
+	case q.Obstacle != nil:
+		k.reportObstacle(s.kind, q.Obstacle, errSeeTop)
 		return "", client.MissRefused
 	case s.unscannable.Load():
-		s.kind.payoff.Advise(adviceType)
+		k.reportObstacle(s.kind, unscannableColumn, errSeeTop)
 		return "", client.MissRefused
 	case lineage == "":
 		return "", client.MissUnavailable

@@ -45,7 +45,7 @@ func (q *query) repetition() base.Loader {
 // detach replaces an argument by a copy that shares no memory with the program, or returns false. keyOf has accepted the argument.
 func detach(v reflect.Value) bool {
 	switch kind := v.Kind(); {
-	case v.IsZero(), v.Type() == reflect.TypeFor[time.Time]():
+	case v.IsZero(), v.Type() == reflect.TypeFor[time.Time](), v.Type().PkgPath() == "net/netip":
 	case kind == reflect.String:
 		v.SetString(strings.Clone(v.String()))
 	case kind == reflect.Interface, kind == reflect.Pointer:
