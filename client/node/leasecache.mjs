@@ -451,17 +451,27 @@ const [DATE, BUFFER, SET, MAP, BIGINT, NOT_FINITE] = TYPES.keys()
 /** Returns the index in TYPES, and what to store. @param {unknown} original @param {unknown} json the result of its toJSON @returns {[number, unknown] | undefined} */
 function typeOf(original, json) {
   if (typeof original === 'bigint') return [BIGINT, Number.isSafeInteger(json) && json === Number(original) ? json : String(original)]
+  if (types.isDate(original)) return typeOfDate(original, json)
   if (typeof json === 'number') return Number.isFinite(json) ? undefined : [NOT_FINITE + [Infinity, -Infinity, NaN].findIndex((n) => Object.is(n, json)), null]
   if (typeof original !== 'object') return undefined
-  if (types.isDate(original)) return json === (Number.isNaN(original.getTime()) ? null : original.toISOString()) ? [DATE, json] : undefined
   if (Buffer.isBuffer(original)) return [BUFFER, Buffer.prototype.toJSON.call(original)]
   if (!(types.isSet(json) || types.isMap(json)) || Object.keys(json).length > 0) return undefined // the fields of a subclass stay
   return [types.isSet(json) ? SET : MAP, [...json]]
 }
 
+/**
+ * Is typeOf for a Date. A subclass with its own toJSON keeps its JSON, but a replaced Date.prototype.toJSON does not count.
+ * @param {Date} date @param {unknown} json @returns {[number, unknown] | undefined}
+ */
+function typeOfDate(date, json) {
+  const iso = Number.isNaN(date.getTime()) ? null : date.toISOString()
+  return json === iso || date.toJSON === Date.prototype.toJSON ? [DATE, iso] : undefined
+}
+
 /** Reports whether JSON may have been made from one of TYPES. @param {string} json */
 function mayLackTypes(json) {
-  return /null|\{\}|"type":"Buffer"|T\d\d:\d\d:\d\d\.\d{3}Z"/.test(json) || 'toJSON' in BigInt.prototype
+  return /null|\{\}|"type":"Buffer"|T\d\d:\d\d:\d\d\.\d{3}Z"/.test(json) || 'toJSON' in BigInt.prototype ||
+    new Date(0).toJSON() !== '1970-01-01T00:00:00.000Z'
 }
 
 /** @param {unknown} value @param {boolean} plain */

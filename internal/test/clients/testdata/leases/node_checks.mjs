@@ -94,10 +94,17 @@ test('the types that JSON lacks come back from a miss and from a hit', async () 
   assert.deepEqual(await cache.get('others', others), { url: 'http://shop.example/', list: [null, at], at })
 })
 
+test('a Date stays a Date in a program that has replaced its toJSON', async (t) => {
+  t.mock.method(Date.prototype, 'toJSON', /** @this {Date} */ function () { return this.getTime() })
+  await raw('ms numbered 3\r\n[7]') // as 0.17.0 has stored it
+  for (let i = 0; i < 2; i++) assert.deepEqual(await cache.get('numbered', () => [new Date(7), 8]), [new Date(7), 8])
+  assert.deepEqual(await cache.get('numbered', () => 'loaded'), [new Date(7), 8])
+})
+
 test("the JSON forms that a program has chosen stay", async (t) => {
-  t.mock.method(Date.prototype, 'toJSON', () => '02/01/2027')
+  class Day extends Date { toJSON() { return '02/01/2027' } }
   class Named extends Map { name = 'rates' }
-  for (let i = 0; i < 2; i++) assert.deepEqual(await cache.get('chosen', () => [new Date(), new Named()]), ['02/01/2027', { name: 'rates' }])
+  for (let i = 0; i < 2; i++) assert.deepEqual(await cache.get('chosen', () => [new Day(), new Named()]), ['02/01/2027', { name: 'rates' }])
 
   Object.defineProperty(BigInt.prototype, 'toJSON', { configurable: true, value() { return Number(this) } })
   t.after(() => Reflect.deleteProperty(BigInt.prototype, 'toJSON'))
