@@ -113,17 +113,27 @@ func (c *checkout) unwrap() {
 // prepare brings the connector's view of the transaction up to date before a statement. It returns false if pgx will refuse the
 // statement without sending it.
 func (c *checkout) prepare(ctx context.Context) bool {
-	if c.isReleased || c.open != nil || c.conn.IsClosed() {
+	if c.isReleased || c.hasOpenResult() || c.conn.IsClosed() {
 		return false
 	}
 	c.rules.Observe(ctx, isInTransaction(c.conn))
 	return true
 }
 
+// hasOpenResult reports whether the bare pool would refuse a statement because of open rows or an open
+// batch. A batch that pgx has never sent, or has given up after an error, leaves the connection free, so
+// hasOpenResult ends it.
+func (c *checkout) hasOpenResult() bool {
+	if batch, ok := c.open.(*batchResults); ok && !c.conn.PgConn().IsBusy() {
+		batch.abandon()
+	}
+	return c.open != nil
+}
+
 // showBusy lets pgx refuse all statements while the program has open rows, until the result is called. That is so with the bare
 // pool, but a hit or rows that were read ahead leave the connection free. A program would then work only while it has hits.
 func (c *checkout) showBusy() (undo func()) {
-	if c.open == nil || c.conn.PgConn().IsBusy() {
+	if !c.hasOpenResult() || c.conn.PgConn().IsBusy() {
 		return func() {}
 	}
 	pipeline := c.conn.PgConn().StartPipeline(context.Background())

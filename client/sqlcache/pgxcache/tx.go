@@ -80,12 +80,13 @@ func (t *tx) Rollback(ctx context.Context) error {
 
 // end calls bare if the connector need not know, and otherwise withRules.
 func (t *tx) end(bare, withRules func() error) error {
-	c, wasClosed := t.checkout, t.isClosed()
+	c := t.checkout
+	isBusy, wasClosed := c.hasOpenResult(), t.isClosed()
 	t.hasEnded = true
 	if t.outermost == nil && !c.isAcquired {
 		defer c.release()
 	}
-	if wasClosed || t.outermost != nil || c.open != nil {
+	if wasClosed || t.outermost != nil || isBusy {
 		defer c.showBusy()()
 		return bare()
 	}
