@@ -45,7 +45,10 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 		plan = planOf(ctx, read, came)
 	}
 	o := p.getOptions(nil)
-	o.typed, o.kind, o.refresh, o.stale = read, read.Source.Name, read.Refresh, read.Stale
+	o.typed, o.kind, o.stale = read, read.Source.Name, read.Stale
+	if !read.Source.HasDeadlines() {
+		o.refresh = read.Refresh
+	}
 	o.direct, o.source = plan != admission.Fill, plan == admission.Bypass
 	o.maxWait = min(o.maxWait, cmp.Or(read.MaxWait, maxLength), cmp.Or(read.Timeout, maxLength))
 	if read.Lease > 0 {

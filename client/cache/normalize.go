@@ -81,7 +81,7 @@ func (c *Cache[K, V]) text(id K) string {
 
 // isUnusual reports whether a value would be stored where its writers are unlikely to look.
 func (c *Cache[K, V]) isUnusual(id K) bool {
-	if c.normalize != nil {
+	if c.normalize != nil || c.marked { // a value of sqlcache is invalidated by its rows, and not by its key
 		return false
 	}
 	var room [protocol.MaxKey]byte

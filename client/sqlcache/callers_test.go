@@ -211,3 +211,53 @@ func TestExplainedTimesAreCached(t *testing.T) {
 		return "Ann", nil
 	})), 1, "Ann")
 }
+
+func TestSchedule_Q44_AUnixTimeOfSomeTimeAgoIsNotCached(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newProgram(t, w, w.Admin, client.Options{})
+	const below = "SELECT name FROM author WHERE id = 1 AND 0 < $1::int8"
+	p.awaitCached(p.cacheWith(below, func(int) []any { return []any{1} }), 1, "Ann")
+	for _, ago := range []time.Duration{30 * time.Minute, -2 * time.Hour, 90 * 24 * time.Hour} {
+		for _, unix := range []func(time.Time) int64{time.Time.Unix, time.Time.UnixMilli} {
+			fromClock := p.cacheWith(below, func(int) []any { return []any{unix(time.Now().Add(-ago))} })
+			require.False(t, p.isCached(fromClock, 1, "Ann"), ago)
+		}
+	}
+	account := time.Now().Add(-100*time.Hour - 30*time.Minute).Unix()
+	require.True(t, p.isCached(p.cacheWith(below, func(int) []any { return []any{account} }), 1, "Ann"), "a number that is no time")
+}
+
+func TestSchedule_Q44_AValueOfTodayExpiresBeforeANewDayMayBegin(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newProgram(t, w, w.Admin, client.Options{Strict: true})
+	const after = "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::date"
+	today := time.Now().UTC().Truncate(24 * time.Hour)
+	lifeOf := func(id int, arg any) time.Duration {
+		days := p.cacheWith(after, func(int) []any { return []any{arg} }, cache.TTL(24*time.Hour), cache.MissingTTL(0))
+		p.awaitCached(days, id, "Ann")
+		found, err := p.c.GetWithLease(t.Context(), days.Key(id), client.LeaseOptions{})
+		require.NoError(t, err)
+		return found.TTL
+	}
+	for _, arg := range []any{today, today.Format(time.DateOnly), today.AddDate(0, 0, 1)} {
+		require.LessOrEqual(t, lifeOf(1, arg), 15*time.Minute, arg)
+	}
+	for _, arg := range []any{today.AddDate(0, 0, -3), "2024-03-01"} {
+		require.Greater(t, lifeOf(1, arg), 20*time.Hour, arg)
+	}
+	require.Greater(t, lifeOf(int(today.Unix()/86400), today), 20*time.Hour, "the id is the number of the day")
+}
+
+func TestAnIDOfALoaderMayHaveALocalTime(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newProgram(t, w, w.Admin, client.Options{Strict: true})
+	byHour := cache.New(p.c, "hour", sqlcache.Load(p.db, func(ctx context.Context, q sqlcache.Conn, hour time.Time) (string, error) {
+		return textOf(ctx, q, "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::timestamptz", hour)
+	}))
+	hour := time.Now().In(time.FixedZone("", 7200)).Truncate(time.Hour)
+	for began := time.Now(); p.c.Stats().Hits == 0; {
+		_, err := byHour.Get(t.Context(), hour)
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), time.Minute, "it is never cached")
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -29,6 +30,8 @@ type Recorder struct {
 	parts  parts.List
 	broken bool  // no hit could confirm the parts
 	cause  error // why, if the program must change
+	// expiresAt is when the result stops being valid although no part changes, or zero.
+	expiresAt time.Time
 	// nested has the keys of a batch, with the values that Gets inside its loader have loaded for them; see complete.
 	nested map[string]*base.Value
 	first  map[string]parts.List // the further parts of each key; see ReadFirst
@@ -77,6 +80,28 @@ func (r *Recorder) UseDatabase(db Database, checker *Checker) bool {
 
 // Uncache keeps the loader's result out of the cache.
 func (r *Recorder) Uncache() { r.fail(nil) }
+
+// ExpireAt shortens the TTL of the loader's result, so that it is gone from the cache by t.
+func (r *Recorder) ExpireAt(t time.Time) {
+	r.source.hasDeadlines.Store(true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.expiresAt.IsZero() || t.Before(r.expiresAt) {
+		r.expiresAt = t
+	}
+}
+
+// limitTTL applies ExpireAt to the TTL that the loader has chosen.
+func (r *Recorder) limitTTL(ttl time.Duration) time.Duration {
+	if r.expiresAt.IsZero() {
+		return ttl
+	}
+	const fillTime = time.Second // the TTL starts only when the value reaches its node
+	if left := (time.Until(r.expiresAt) - fillTime).Truncate(time.Second); left > 0 {
+		return min(ttl, left)
+	}
+	return -1
+}
 
 // AddMarker records a marker that was just read as a part of the value.
 func (r *Recorder) AddMarker(m *Part) {
@@ -245,6 +270,7 @@ func (r *Recorder) complete(key string, result *base.Result) {
 	case result.Err != nil, result.Value.Unshared != nil:
 	case !r.broken:
 		r.join(key, &result.Value)
+		result.Value.TTL = r.limitTTL(result.Value.TTL)
 	case r.cause != nil:
 		result.Err = r.source.checker.config.Warnings.Warn(warning.BadParts, r.source.Name, r.cause)
 		fallthrough

@@ -21,6 +21,7 @@ type Kind struct {
 	formats    formats
 
 	hasRefusedOne atomic.Bool // see refusesFirst
+	hasDeadlines  atomic.Bool // see HasDeadlines
 }
 
 // NewKind returns a kind of which nothing is known yet.
@@ -28,6 +29,10 @@ func (c *Checker) NewKind(name string) *Kind { return &Kind{Name: name, checker:
 
 // HasQueries reports whether a loader of the kind has run cached queries.
 func (k *Kind) HasQueries() bool { return k.hasQueries.Load() }
+
+// HasDeadlines reports whether a loader of the kind has called [Recorder.ExpireAt]. Refreshing such a
+// value early is useless, because the new value would expire at the same time.
+func (k *Kind) HasDeadlines() bool { return k.hasDeadlines.Load() }
 
 // Source is one loader of a Kind.
 type Source struct {

@@ -12,7 +12,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran map[string]bool, hash hash.Hash, readings []time.Time, database, catalog, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran map[string]bool, hash hash.Hash, readings []time.Time, t time.Time, database, catalog, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
@@ -44,7 +44,9 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran map[str
 		Skip(func() { l.recorder.AddStatements(hex.EncodeToString(hash.Sum(nil)[:8])) }).Args("-test.run=Q43_")
 	mutant.New("Q43: a load that ended at an empty result vouches for all values").In((*Load).noteStatements).Replace(ran[text], false).
 		Args("-test.run=Q43_")
-	mutant.New("Q44: a value outlives the time in its statement").In((*Load).checkTimes).Never(len(readings) > 0).Args("-test.run=Q44_")
+	mutant.New("Q44: only the present counts as a Unix time").In(appendUnixTimes).Never(isRoundlyAway(t)).Args("-test.run=Q44_")
+	mutant.New("Q44: a value of today keeps its TTL").In((*Load).checkTimes).Skip(l.recorder.ExpireAt).Args("-test.run=Q44_")
+	mutant.New("Q44: a value outlives the time in its statement").In((*Load).checkTimes).Always(len(readings) == 0).Args("-test.run=Q44_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).probe).Always(slices.ContainsFunc(replies, w.isReply)).
 		Args("-test.run=Q7_|Q9_Names")
 }
