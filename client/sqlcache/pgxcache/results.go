@@ -40,10 +40,11 @@ type hitRows struct {
 var defaultTypeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }}
 
 func (c *checkout) openHit(ctx context.Context, hit *connector.Hit) pgx.Rows {
-	h := &hitRows{ctx: ctx, checkout: c, hit: hit, isTypeMapPooled: c.acquired == nil, values: make([][]byte, hit.Width())}
-	h.feed, h.fields = (*hitFeed)(h), make([]pgconn.FieldDescription, hit.Width())
-	for i := range h.fields {
-		h.fields[i] = unpackField(hit.ColumnName(i), hit.ColumnTypeDatabaseTypeName(i))
+	columns := hit.Columns()
+	h := &hitRows{ctx: ctx, checkout: c, hit: hit, isTypeMapPooled: c.acquired == nil, values: make([][]byte, len(columns))}
+	h.feed, h.fields = (*hitFeed)(h), make([]pgconn.FieldDescription, len(columns))
+	for i := range columns {
+		h.fields[i] = fieldOf(&columns[i])
 	}
 	if h.isTypeMapPooled {
 		h.types = defaultTypeMaps.Get().(*pgtype.Map)
@@ -122,13 +123,13 @@ func (h *hitFeed) Conn() *pgx.Conn {
 // copiedRows are the feed of a load, or of a statement with effects.
 type copiedRows struct {
 	checkout *checkout
-	source   driver.Rows
+	source   connector.Rows
 	sent     pgx.Rows
 	copied   []driver.Value
 	values   [][]byte
 }
 
-func (c *checkout) openCopy(source driver.Rows, sent *sentRows) pgx.Rows {
+func (c *checkout) openCopy(source connector.Rows, sent *sentRows) pgx.Rows {
 	width := len(sent.fields)
 	copied := &copiedRows{checkout: c, source: source, sent: sent.rows, copied: make([]driver.Value, width), values: make([][]byte, width)}
 	r := &rows{feed: copied, fields: sent.fields, types: c.conn.TypeMap()}

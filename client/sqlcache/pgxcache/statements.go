@@ -54,7 +54,7 @@ func (k *call) resolve(ctx context.Context) {
 	}
 }
 
-func (k *call) Send(ctx context.Context, _ []driver.NamedValue) (driver.Rows, error) {
+func (k *call) Send(ctx context.Context, _ []driver.NamedValue) (connector.Rows, error) {
 	return k.checkout.send(ctx, k.sql, k.all)
 }
 
@@ -110,7 +110,7 @@ func (c *checkout) query(ctx context.Context, sql string, args []any) (pgx.Rows,
 	switch {
 	case isHit:
 		return c.openHit(ctx, hit), nil
-	case err == nil && result != driver.Rows(sent):
+	case err == nil && result != connector.Rows(sent):
 		return c.openCopy(result, sent), nil
 	case err == nil, sent != nil && errors.Is(err, sent.rows.Err()): // pgx leaves this error to the rows
 		return c.openPassed(sent), nil
@@ -118,7 +118,7 @@ func (c *checkout) query(ctx context.Context, sql string, args []any) (pgx.Rows,
 	return failedRows{err: err}, err
 }
 
-func (c *checkout) ask(ctx context.Context, k *call) (driver.Rows, error) {
+func (c *checkout) ask(ctx context.Context, k *call) (connector.Rows, error) {
 	if c.acquired == nil && k.rewriter == nil && c.pool.rules.MayHit(k.text) {
 		return c.pool.rules.Query(ctx, c, k.forConnector())
 	}

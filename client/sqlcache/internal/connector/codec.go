@@ -35,16 +35,17 @@ var scanTypes = []reflect.Type{
 }
 
 // encode turns the columns and rows of a result into a cached value. It returns false for a result that would not come back exactly.
-func encode(all columns, rows [][]driver.Value) (_ []byte, ok bool) {
+func encode(all []Column, rows [][]driver.Value) (_ []byte, ok bool) {
 	var w writer
 	w.number(int64(len(all)))
 	for _, c := range all {
-		scanType := slices.Index(scanTypes, c.scanType)
+		t := c.SQL
+		scanType := slices.Index(scanTypes, cmp.Or(t.ScanType, scanTypes[0]))
 		w.failed = w.failed || scanType < 0
-		w.text(c.name)
-		w.text(c.typeName)
-		w.number(int64(scanType), c.length, c.precision, c.scale)
-		w.flag(c.nullable, c.hasLength, c.hasPrecision, c.hasNullable)
+		w.text(c.Name)
+		w.text(c.Meta)
+		w.number(int64(scanType), t.Length, t.Precision, t.Scale)
+		w.flag(t.Nullable, t.HasLength, t.HasPrecision, t.HasNullable)
 	}
 	w.number(int64(len(rows)))
 	for _, row := range rows {
@@ -59,13 +60,12 @@ func encode(all columns, rows [][]driver.Value) (_ []byte, ok bool) {
 func decode(flags uint32, data []byte) *result {
 	list, _, data := reserved.SplitParts(flags, data)
 	r := reader{stored: string(data), rest: data, failed: list == nil}
-	all := make(columns, r.below(len(data)+1))
+	all := make([]Column, r.below(len(data)+1))
 	for i := range all {
-		all[i] = column{
-			name: r.text(), typeName: r.text(), scanType: scanTypes[r.below(len(scanTypes))],
-			length: r.number(), precision: r.number(), scale: r.number(),
-			nullable: r.flag(), hasLength: r.flag(), hasPrecision: r.flag(), hasNullable: r.flag(),
-		}
+		all[i] = Column{Name: r.text(), Meta: r.text(), SQL: SQLColumnType{
+			ScanType: scanTypes[r.below(len(scanTypes))], Length: r.number(), Precision: r.number(), Scale: r.number(),
+			Nullable: r.flag(), HasLength: r.flag(), HasPrecision: r.flag(), HasNullable: r.flag(),
+		}}
 	}
 	left := r.below(maxResult)
 	if int64(left)*int64(len(all)) > int64(len(r.rest)) {

@@ -14,7 +14,7 @@ import (
 
 func TestResultsComeBackExactly(t *testing.T) {
 	at := time.Date(-40, 2, 3, 4, 5, 6, 7, time.UTC)
-	all := columns{{name: "a", typeName: "NUMERIC", scanType: reflect.TypeFor[float64](), precision: 5, scale: 2, hasPrecision: true}}
+	all := []Column{{"a", "NUMERIC", SQLColumnType{ScanType: reflect.TypeFor[float64](), Precision: 5, Scale: 2, HasPrecision: true}}}
 	for _, v := range []driver.Value{nil, "", []byte{}, []byte(nil), int64(math.MinInt64), math.Inf(-1), false, at, at.Local(), at.In(time.FixedZone("", 19800)), time.Time{}} {
 		data, ok := encode(all, [][]driver.Value{{v}})
 		require.True(t, ok, v)

@@ -12,7 +12,7 @@ import (
 // Backend is a connection of the program's driver.
 type Backend interface {
 	// Send passes a query of the program to the driver. It returns when the first row, the end or an error has arrived.
-	Send(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error)
+	Send(ctx context.Context, text string, args []driver.NamedValue) (Rows, error)
 
 	// The other methods are for the statements that only the cache needs; see track.Conn. Each destination is a sql.Scanner.
 	sqldeps.Session
@@ -31,9 +31,9 @@ type Traits struct {
 	Hooked bool
 	// Opaque means that an unknown wrapper may change statements or results, so nothing is cached.
 	Opaque bool
-	// Scanning returns rows that scan copied values as the driver would, or false if that is not possible. It is nil if the
-	// front end scans all values itself.
-	Scanning func(copied Rows) (driver.Rows, bool)
+	// CanScan reports whether the front end can scan copied values of these columns as the driver would.
+	// If it is nil, all columns can be scanned.
+	CanScan func([]Column) bool
 	// Portable means that the front end can decode hits without this connection.
 	Portable bool
 	// Physical identifies the connection if OwnPools.Shared is set.

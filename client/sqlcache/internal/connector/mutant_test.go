@@ -9,9 +9,9 @@ import (
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
 func _(ctx context.Context, c *Conn, q *query, k *Connector, b *Batch, all *returnedConns, other *returnedConn,
-	s *statement, r *watchedRows, effects sqldeps.Effects, err error, holdsLock, mayHoldLock bool) {
-	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
-	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
+	s *statement, r *WatchedRows, effects sqldeps.Effects, err error, holdsLock, mayHoldLock bool) {
+	mutant.New("Q33: open rows owe nothing").In((*WatchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
+	mutant.New("Q33: Close lifts the debt of a lock").In((*WatchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
 	mutant.New("Q34: Eventual covers more than rows").In((*Conn).record).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
 	mutant.New("Q34: Eventual covers a failed commit").In((*Conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
 	mutant.New("Q24: a lock needs no barrier").In((*Conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")

@@ -33,11 +33,12 @@ type Call struct {
 
 // Sender is like Backend.Send, for one text.
 type Sender interface {
-	Send(context.Context, []driver.NamedValue) (driver.Rows, error)
+	Send(context.Context, []driver.NamedValue) (Rows, error)
 }
 
-// Query returns a *Hit, rows with copied values, or the driver's own rows.
-func (c *Conn) Query(ctx context.Context, call Call) (driver.Rows, error) {
+// Query runs a query on this connection, or answers it from the cache. The result is a *Hit, a
+// *WatchedRows, the copied rows of a cache miss, or the rows that the front end itself has returned.
+func (c *Conn) Query(ctx context.Context, call Call) (Rows, error) {
 	q := query{Call: call, conn: c, statement: c.connector.statements.get(call.Text)}
 	return q.run(ctx)
 }
@@ -56,7 +57,7 @@ type query struct {
 	admitted time.Time // after the look at the barriers, because a copy must have all that they have confirmed
 }
 
-func (q *query) run(ctx context.Context) (driver.Rows, error) {
+func (q *query) run(ctx context.Context) (Rows, error) {
 	if q.statement.IsQuery {
 		q.conn.resolveState(ctx)
 	}
@@ -87,17 +88,13 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	return rows, err
 }
 
-func (c *Conn) scanning(copied Rows) (driver.Rows, bool) {
-	if c.Scanning == nil {
-		return copied, true
-	}
-	return c.Scanning(copied)
-}
+func (c *Conn) canScan(columns []Column) bool { return c.CanScan == nil || c.CanScan(columns) }
 
-// withScanner returns rows that scan as the driver's do. If the copied rows cannot, it asks the database.
-func (q *query) withScanner(ctx context.Context, copied Rows) (driver.Rows, error) {
-	if scanning, ok := q.conn.scanning(copied); ok {
-		return scanning, nil
+// unlessUnscannable returns the copied rows of a hit or a load. If only the driver can scan their
+// columns, it runs the query again without the cache.
+func (q *query) unlessUnscannable(ctx context.Context, copied Rows) (Rows, error) {
+	if q.conn.canScan(copied.Columns()) {
+		return copied, nil
 	}
 	q.statement.unscannable.Store(true)
 	if err := copied.Close(); err != nil {
@@ -183,7 +180,7 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 }
 
 // send gives the query to the driver as the program has written it.
-func (q *query) send(ctx context.Context) (driver.Rows, error) {
+func (q *query) send(ctx context.Context) (Rows, error) {
 	if q.Sender != nil {
 		return q.Sender.Send(ctx, q.Args)
 	}
@@ -191,7 +188,7 @@ func (q *query) send(ctx context.Context) (driver.Rows, error) {
 }
 
 // pass asks the database. It finds the effects first, because package sql fails the rows of a committed write if its context ends during a wait.
-func (q *query) pass(ctx context.Context) (driver.Rows, error) {
+func (q *query) pass(ctx context.Context) (Rows, error) {
 	if err := q.takeConn(ctx); err != nil {
 		return nil, err
 	}
@@ -220,7 +217,7 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 }
 
 // sendTimed is send, and measures what the statement costs without the cache. If a load would read the rows ahead, so does this.
-func (q *query) sendTimed(ctx context.Context) (driver.Rows, error) {
+func (q *query) sendTimed(ctx context.Context) (Rows, error) {
 	began := time.Now()
 	rows, err := q.send(ctx)
 	if err != nil {

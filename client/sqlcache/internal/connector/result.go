@@ -9,14 +9,14 @@ import (
 
 // result is a decoded value. The client keeps it in its memory, so nobody changes it.
 type result struct {
-	columns
-	stored string
-	count  int            // of rows
-	values []driver.Value // row by row
-	size   int
+	columns []Column
+	stored  string
+	count   int            // of rows
+	values  []driver.Value // row by row
+	size    int
 }
 
-func newResult(stored string, all columns, count int, values []driver.Value) *result {
+func newResult(stored string, all []Column, count int, values []driver.Value) *result {
 	const own, perColumn, perValue = 96, 80, 16
 	size := own + len(stored) + perColumn*len(all) + perValue*len(values)
 	for _, value := range values {
@@ -43,20 +43,14 @@ func (r *result) Stored() (uint32, string) { return 0, r.stored }
 // Hit is one caller's rows of a cached result.
 type Hit struct {
 	*result
-	singleSet
 	row int
 }
 
 // Len returns the number of all its rows.
 func (h *Hit) Len() int { return h.count }
 
-// Width returns the number of its columns.
-func (h *Hit) Width() int { return len(h.columns) }
-
-// ColumnName returns the name of one column, without the allocation of Columns.
-func (h *Hit) ColumnName(i int) string { return h.columns[i].name }
-
-func (h *Hit) Close() error { return nil }
+func (h *Hit) Columns() []Column { return h.columns }
+func (h *Hit) Close() error      { return nil }
 
 // NextShared returns the next row, which the caller must not change, or false after the last one.
 func (h *Hit) NextShared() ([]driver.Value, bool) {

@@ -2,7 +2,6 @@ package connector
 
 import (
 	"context"
-	"database/sql/driver"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -118,7 +117,7 @@ func (k *Connector) standIn(lender Lender) *Conn {
 func (k *Connector) MayHit(text string) bool { return k.statements.get(text).kind != nil }
 
 // Query is Conn.Query for a pool. It takes a connection from the lender only if it needs one.
-func (k *Connector) Query(ctx context.Context, lender Lender, call Call) (driver.Rows, error) {
+func (k *Connector) Query(ctx context.Context, lender Lender, call Call) (Rows, error) {
 	q := query{Call: call, conn: k.standIn(lender), lender: lender, statement: k.statements.get(call.Text)}
 	if q.conn == nil {
 		return q.runOnConn(ctx)
@@ -127,7 +126,7 @@ func (k *Connector) Query(ctx context.Context, lender Lender, call Call) (driver
 }
 
 // runOnConn begins the query again, on a real connection.
-func (q *query) runOnConn(ctx context.Context) (driver.Rows, error) {
+func (q *query) runOnConn(ctx context.Context) (Rows, error) {
 	c, err := q.lender.Lend(ctx)
 	if err != nil {
 		return nil, err

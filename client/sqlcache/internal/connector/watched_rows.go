@@ -9,38 +9,49 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// watchedRows are the rows of a statement with effects, which is complete only at their end.
-type watchedRows struct {
-	columns
+// WatchedRows are the rows of a statement that writes, locks or changes the session. The statement is
+// complete only at their end, so they request its barrier then, and Close waits for that barrier.
+type WatchedRows struct {
+	columns   []Column
 	ctx       context.Context
 	conn      *Conn
 	statement *statement
 	effects   sqldeps.Effects
 
-	inner    driver.Rows // nil once the statement is complete
-	ahead    [][]driver.Value
-	found    bool  // it had a row
-	end      error // of inner.Next
-	failed   error
-	barrier  *barrier.Barrier // for which Close waits, or nil
-	liftDebt func()           // or nil
+	isReadAhead bool
+	inner       Rows // nil once the statement is complete
+	ahead       [][]driver.Value
+	found       bool  // it had a row
+	end         error // of inner.Next
+	failed      error
+	barrier     *barrier.Barrier // for which Close waits, or nil
+	liftDebt    func()           // or nil
 }
 
-func (c *Conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner driver.Rows) driver.Rows {
-	r := &watchedRows{columns: columnsOf(inner), ctx: ctx, conn: c, statement: s, effects: effects, inner: inner}
-	result, copyable := c.scanning(r)
-	if copyable && s.Single && (c.state != sqldeps.InTransaction || effects&sqldeps.Locks != 0) {
+func (c *Conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner Rows) *WatchedRows {
+	r := &WatchedRows{columns: inner.Columns(), ctx: ctx, conn: c, statement: s, effects: effects, inner: inner}
+	r.isReadAhead = c.canScan(r.columns) && s.Single && (c.state != sqldeps.InTransaction || effects&sqldeps.Locks != 0)
+	if r.isReadAhead {
 		r.readAhead()
-	} else {
-		result = r.streaming()
 	}
 	if r.inner != nil && effects&sqldeps.Locks != 0 {
 		c.gotLock()
 	}
-	return result
+	return r
 }
 
-func (r *watchedRows) note(err error) error {
+// Columns describes the columns of the first result set.
+func (r *WatchedRows) Columns() []Column { return r.columns }
+
+// IsReadAhead reports whether the connector has already copied the first rows, or all of them.
+// Otherwise the front end may advance the rows of Unread itself, if it reports each step to NoteRow.
+func (r *WatchedRows) IsReadAhead() bool { return r.isReadAhead }
+
+// Unread returns the rows that the front end has passed to the connector, or nil once they are closed.
+func (r *WatchedRows) Unread() Rows { return r.inner }
+
+// NoteError records the result of an operation on the driver's rows, and returns it.
+func (r *WatchedRows) NoteError(err error) error {
 	if err != nil && err != io.EOF {
 		r.failed = err
 	}
@@ -48,13 +59,13 @@ func (r *watchedRows) note(err error) error {
 }
 
 // readAhead completes the statement unless its result is large. A program may read again while it still has the rows of an UPDATE … RETURNING.
-func (r *watchedRows) readAhead() {
+func (r *WatchedRows) readAhead() {
 	for size := 0; r.end == nil; {
 		if size >= maxResult {
 			return
 		}
-		row, bytes, err := source{r.inner, len(r.columns)}.Read()
-		r.end = r.note(err)
+		row, bytes, err := rowCopier{r.inner, len(r.columns)}.Read()
+		r.end = r.NoteError(err)
 		if err == nil {
 			r.ahead, r.found, size = append(r.ahead, row), true, size+bytes+1
 		}
@@ -74,8 +85,8 @@ func (r *watchedRows) readAhead() {
 	}
 }
 
-func (r *watchedRows) complete() error {
-	err := r.note(r.inner.Close())
+func (r *WatchedRows) complete() error {
+	err := r.NoteError(r.inner.Close())
 	r.inner = nil
 	r.barrier = r.conn.ran(r.ctx, r.statement, r.effects, r.found || r.end == nil, r.failed)
 	return err
@@ -83,7 +94,7 @@ func (r *watchedRows) complete() error {
 
 // await lets other readers use the cache while the writer waits. But after the end of the context, package sql closes the
 // rows in the background, and the writer may be reading already.
-func (r *watchedRows) await() {
+func (r *WatchedRows) await() {
 	if r.liftDebt != nil && r.ctx.Err() == nil {
 		r.liftDebt()
 		r.liftDebt = nil
@@ -92,7 +103,7 @@ func (r *watchedRows) await() {
 	r.barrier = nil
 }
 
-func (r *watchedRows) Next(values []driver.Value) error {
+func (r *WatchedRows) Next(values []driver.Value) error {
 	switch {
 	case len(r.ahead) > 0:
 		copy(values, r.ahead[0])
@@ -101,20 +112,20 @@ func (r *watchedRows) Next(values []driver.Value) error {
 	case r.inner == nil:
 		return r.end
 	}
-	return r.advanced(r.inner.Next(values))
+	return r.NoteRow(r.inner.Next(values))
 }
 
-// advanced handles the driver's step to a row, which the server may have locked just now.
-func (r *watchedRows) advanced(err error) error {
+// NoteRow is NoteError for the driver's step to a row, which the server may have locked just now.
+func (r *WatchedRows) NoteRow(err error) error {
 	if err == nil && r.effects&sqldeps.Locks != 0 {
 		r.conn.gotLock()
 	}
-	return r.note(err)
+	return r.NoteError(err)
 }
 
 // Close closes the rows, and waits for the barrier of their statement. It also returns an error that Next has not reached, as the
 // drivers do.
-func (r *watchedRows) Close() error {
+func (r *WatchedRows) Close() error {
 	defer r.await()
 	if r.inner == nil {
 		return r.failed
@@ -122,44 +133,8 @@ func (r *watchedRows) Close() error {
 	return r.complete()
 }
 
-func (r *watchedRows) HasNextResultSet() bool {
-	sets, ok := r.inner.(driver.RowsNextResultSet)
-	return ok && sets.HasNextResultSet()
-}
-
-func (r *watchedRows) NextResultSet() error {
-	sets, ok := r.inner.(driver.RowsNextResultSet)
-	if !ok {
-		return io.EOF
-	}
-	err := r.note(sets.NextResultSet())
-	if err == nil {
-		r.columns = columnsOf(r.inner)
-	}
-	return err
-}
-
 // isFalse reports whether a Boolean column is false. A driver may also pass it on as the server's text or bytes.
 func isFalse(v driver.Value) bool {
 	raw, _ := v.([]byte)
 	return v == false || string(raw) == "f" || string(raw) == "\x00"
-}
-
-// streaming returns rows that were not read ahead, and that the driver scans itself.
-func (r *watchedRows) streaming() driver.Rows {
-	if scanner, ok := r.inner.(driver.RowsColumnScanner); ok {
-		return streamingRows{r, scanner}
-	}
-	return r
-}
-
-type streamingRows struct {
-	*watchedRows
-	scanner driver.RowsColumnScanner
-}
-
-func (r streamingRows) NextRow() error { return r.advanced(r.scanner.NextRow()) }
-
-func (r streamingRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
-	return r.scanner.ScanColumn(ctx, i, into)
 }

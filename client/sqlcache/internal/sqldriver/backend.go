@@ -7,13 +7,14 @@ import (
 	"io"
 
 	"github.com/leasecache/leasecache/client/internal/drivers"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 // backend implements connector.Backend.
 type backend struct{ conn *conn }
 
-func (b backend) Send(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	return b.conn.use().QueryContext(ctx, text, args)
+func (b backend) Send(ctx context.Context, text string, args []driver.NamedValue) (connector.Rows, error) {
+	return asSent(b.conn.use().QueryContext(ctx, text, args))
 }
 
 func (b backend) Exec(ctx context.Context, text string) error {
@@ -34,7 +35,7 @@ func (b backend) Query(ctx context.Context, text string, args, into []any, each 
 	for i, arg := range args {
 		named[i] = driver.NamedValue{Ordinal: i + 1, Value: arg}
 	}
-	rows, err := b.Send(ctx, text, named)
+	rows, err := b.conn.use().QueryContext(ctx, text, named)
 	if err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func (b backend) Query(ctx context.Context, text string, args, into []any, each 
 
 // QueryOnce runs a query without preparing it, and scans its row. It also notes how the driver's rows are scanned.
 func (b backend) QueryOnce(ctx context.Context, text string, into []any) error {
-	rows, err := b.Send(ctx, text, b.conn.unprepared())
+	rows, err := b.conn.use().QueryContext(ctx, text, b.conn.unprepared())
 	if err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func (p *pool) Connect(ctx context.Context) (driver.Conn, error) {
 		return nil, errors.Join(fmt.Errorf("%w: sqlcache.Connector needs pgx's stdlib or lib/pq, but has got a %T", client.ErrInvalid, inner), inner.Close())
 	}
 	c := &conn{pool: p, inner: modern, layers: layersOf(inner)}
-	traits := connector.Traits{Name: c.name, Hooked: c.hooked, Opaque: c.unknown != nil && !p.options.TransparentWrappers, Scanning: c.scanning}
+	traits := connector.Traits{Name: c.name, Hooked: c.hooked, Opaque: c.unknown != nil && !p.options.TransparentWrappers, CanScan: c.canScan}
 	if p.isShared {
 		traits.Physical = c.physical()
 	}

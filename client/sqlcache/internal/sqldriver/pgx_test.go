@@ -13,8 +13,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
 func TestPgxIsFoundInsideWrappers(t *testing.T) {
@@ -33,7 +31,7 @@ func TestAChangedPgxCountsAsHooked(t *testing.T) {
 func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
 	scanner := &conn{pool: new(pool), layers: layers{types: new(typeMap)}}
 	scanner.pool.scansColumns.Store(new(true))
-	copied, _ := scanner.scanning(noColumns{})
+	copied := scanner.withScanner(new(copiedRows), nil)
 	ours := []any{new(pool), new(conn), new(prepared), new(tx), copied}
 	// The connector returns the driver's own drivers and results, values are the program's, and the others are deprecated.
 	exempt := strings.Fields("Driver DriverContext Result Valuer ValueConverter Execer Queryer ColumnConverter")
@@ -54,7 +52,3 @@ func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
 		}), "no wrapper implements driver.%s", name)
 	}
 }
-
-type noColumns struct{ connector.Rows }
-
-func (noColumns) Columns() []string { return nil }

@@ -61,16 +61,16 @@ func (p *prepared) ExecContext(ctx context.Context, args []driver.NamedValue) (d
 }
 
 func (p *prepared) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	return p.conn.rules.Query(ctx, connector.Call{Text: p.text, Args: args, Sender: p})
+	return p.conn.query(ctx, connector.Call{Text: p.text, Args: args, Sender: p})
 }
 
 // Send implements connector.Sender.
-func (p *prepared) Send(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+func (p *prepared) Send(ctx context.Context, args []driver.NamedValue) (connector.Rows, error) {
 	p.conn.use()
 	if inner, ok := p.Stmt.(driver.StmtQueryContext); ok {
-		return inner.QueryContext(ctx, args)
+		return asSent(inner.QueryContext(ctx, args))
 	}
-	return withoutContext(p.Stmt).Query(valuesOf(args))
+	return asSent(withoutContext(p.Stmt).Query(valuesOf(args)))
 }
 
 func valuesOf(args []driver.NamedValue) []driver.Value {

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,23 +15,29 @@ import (
 // A driver may scan a column into the program's variable itself, and pgx does so for slices, maps and structs. The connector has
 // only copies of the values, so it turns them back into what the server has sent, and gives that to the type map of the connection.
 
-// scanning returns copied rows that scan as the driver's do, or false if that is not possible.
-func (c *conn) scanning(r connector.Rows) (driver.Rows, bool) {
-	if scansColumns := c.pool.scansColumns.Load(); scansColumns == nil || !*scansColumns {
-		return r, true
+// driverScans reports whether the driver's rows are a driver.RowsColumnScanner.
+func (c *conn) driverScans() bool {
+	scansColumns := c.pool.scansColumns.Load()
+	return scansColumns != nil && *scansColumns
+}
+
+// canScan implements connector.Traits.CanScan.
+func (c *conn) canScan(columns []connector.Column) bool {
+	isUnknown := func(column connector.Column) bool { return c.types.oidOf(column.Meta) == 0 }
+	return !c.driverScans() || c.types != nil && !slices.ContainsFunc(columns, isUnknown)
+}
+
+// withScanner returns rows that scan copied values as the driver would. canScan must have accepted
+// their columns.
+func (c *conn) withScanner(rows describedRows, columns []connector.Column) driver.Rows {
+	if !c.driverScans() {
+		return rows
 	}
-	if c.types == nil {
-		return nil, false
+	s := &scanningRows{rows, c.types, make([]uint32, len(columns)), make([]driver.Value, len(columns))}
+	for i := range columns {
+		s.oids[i] = c.types.oidOf(columns[i].Meta)
 	}
-	count := len(r.Columns())
-	s := &scanningRows{r, c.types, make([]uint32, count), make([]driver.Value, count)}
-	for i := range s.oids {
-		s.oids[i] = c.types.oidOf(r.ColumnTypeDatabaseTypeName(i))
-		if s.oids[i] == 0 {
-			return nil, false
-		}
-	}
-	return s, true
+	return s
 }
 
 // oidOf returns the OID for the name that pgx gives a column's type, or 0 if it cannot find that type.
@@ -49,7 +56,7 @@ func (m *typeMap) oidOf(name string) uint32 {
 }
 
 type scanningRows struct {
-	connector.Rows
+	describedRows
 	types *typeMap
 	oids  []uint32
 	row   []driver.Value
