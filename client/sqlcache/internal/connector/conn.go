@@ -44,7 +44,7 @@ type Traits struct {
 type Conn struct {
 	Traits
 	connector *Connector
-	backend   Backend // nil in a stand-in; see returnedConns
+	backend   Backend
 	server    server
 	unwrapped bool // see Unwrap
 
@@ -52,11 +52,11 @@ type Conn struct {
 	pending  sqldeps.Effects // of the statements that no barrier has followed since their transaction has ended
 	eventual bool            // those include a write that needs no barrier if its commit succeeds
 	write    string          // the shape of the first write in pending, for statistics
-	session  session
+	reading  sessionReading
 	locked   bool // the session may hold an advisory lock
 	altered  bool // the program may have changed its session
 
-	returnedAfter time.Time // the session's time of reading when returnedConns last took it
+	returnedReadAt time.Time // reading.at when the session was last added to returnedSessions
 }
 
 // NewConn wraps a connection that is in no transaction. Reset must follow.

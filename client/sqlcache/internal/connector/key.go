@@ -27,9 +27,6 @@ var driverVersions = sync.OnceValue(func() string {
 	return text
 })
 
-// keyScope is what a key has of a connection.
-type keyScope struct{ layers, session, settings string }
-
 // keyStart is the state of a key's hash before the arguments, which most of the hashed bytes precede.
 type keyStart struct {
 	keyScope
@@ -72,8 +69,8 @@ func (h *keyHasher) start(s *statement, scope keyScope) {
 	}
 	h.bytes = append(h.bytes[:0], s.digest[:]...)
 	h.text(driverVersions())
-	h.text(scope.layers)
-	h.text(scope.session + scope.settings)
+	h.text(scope.frontEnd)
+	h.text(scope.state + scope.settings)
 	h.Reset()
 	h.Write(h.bytes)
 	if state, err := h.Hash.(encoding.BinaryMarshaler).MarshalBinary(); err == nil {

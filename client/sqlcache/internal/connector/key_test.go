@@ -22,7 +22,7 @@ func keyOfArgs(args ...any) (string, error) {
 		named = append(named, driver.NamedValue{Value: arg})
 	}
 	s := &statement{kind: &kind{Source: deps.Source{Kind: new(deps.Kind)}}}
-	return keyOf(s, keyScope{layers: "*pq.conn", session: "session"}, named)
+	return keyOf(s, keyScope{frontEnd: "*pq.conn", state: "session"}, named)
 }
 
 func TestSchedule_Q23_DifferentArgumentsHaveDifferentKeys(t *testing.T) {

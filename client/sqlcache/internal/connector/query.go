@@ -39,28 +39,37 @@ type Sender interface {
 // Query runs a query on this connection, or answers it from the cache. The result is a *Hit, a
 // *WatchedRows, the copied rows of a cache miss, or the rows that the front end itself has returned.
 func (c *Conn) Query(ctx context.Context, call Call) (Rows, error) {
-	q := query{Call: call, conn: c, statement: c.connector.statements.get(call.Text)}
+	q := query{Call: call, connector: c.connector, held: c, statement: c.connector.statements.get(call.Text)}
+	if q.statement.IsQuery {
+		c.resolveState(ctx)
+	}
+	q.session = c.lastSession()
 	return q.run(ctx)
 }
 
-// query is a Call that is under way.
+// query is a Call in progress. Looking it up in the cache needs only its session. The methods that talk
+// to the database get their connection from acquire or acquireForLoad.
 type query struct {
 	Call
-	conn      *Conn
-	lender    Lender // replaces conn if that is a stand-in
+	connector *Connector
 	statement *statement
+	session   session
 
-	given    context.Context // the program's. A query that cannot be cached concerns a page only if this is the request's
-	inPage   bool            // the handler of a cached page has called
-	key      string          // empty unless it can be cached
-	plan     admission.Plan
-	admitted time.Time // after the look at the barriers, because a copy must have all that they have confirmed
+	held   *Conn  // the connection that the query holds; a query on a pool starts without one
+	lender Lender // nil unless the query runs on a pool
+
+	// given is the program's context. A query that cannot be cached makes a page uncacheable only if
+	// this is the context of the page's request.
+	given  context.Context
+	inPage bool   // the caller is the handler of a cached page
+	key    string // empty unless the query can be cached
+	plan   admission.Plan
+	// admitted is taken after the check for late barriers, because an in-process copy must reflect all
+	// writes that were confirmed by then.
+	admitted time.Time
 }
 
 func (q *query) run(ctx context.Context) (Rows, error) {
-	if q.statement.IsQuery {
-		q.conn.resolveState(ctx)
-	}
 	q.given, ctx = ctx, scope.Adopt(ctx)
 	around := scope.Of(ctx)
 	q.inPage = around.IsPage()
@@ -68,12 +77,12 @@ func (q *query) run(ctx context.Context) (Rows, error) {
 	if q.statement.kind == nil || needsPresentRows || ctx.Err() != nil {
 		return q.pass(q.given)
 	}
-	if spent := q.conn.connector.barriers.TakeDatabaseTime(); spent != 0 {
+	if spent := q.connector.barriers.TakeDatabaseTime(); spent != 0 {
 		q.statement.kind.payoff.AddOverhead(spent)
 	}
 	cause := q.admit(ctx)
-	if cause == client.MissSession && q.conn.isStandIn() { // another connection may have the statement's session
-		return q.runOnConn(q.given)
+	if cause == client.MissSession && q.held == nil { // another connection may have the statement's session
+		return q.restartOnConn(q.given)
 	}
 	if cause == "" {
 		return q.get(ctx)
@@ -84,7 +93,7 @@ func (q *query) run(ctx context.Context) (Rows, error) {
 	}
 	began := time.Now()
 	rows, err := q.pass(ctx)
-	q.conn.connector.hooks.CountDirect(ctx, q.statement.kind.Name, string(cause), began, err)
+	q.connector.hooks.CountDirect(ctx, q.statement.kind.Name, string(cause), began, err)
 	return rows, err
 }
 
@@ -93,7 +102,7 @@ func (c *Conn) canScan(columns []Column) bool { return c.CanScan == nil || c.Can
 // unlessUnscannable returns the copied rows of a hit or a load. If only the driver can scan their
 // columns, it runs the query again without the cache.
 func (q *query) unlessUnscannable(ctx context.Context, copied Rows) (Rows, error) {
-	if q.conn.canScan(copied.Columns()) {
+	if q.held == nil || q.held.canScan(copied.Columns()) { // see Traits.Portable
 		return copied, nil
 	}
 	q.statement.unscannable.Store(true)
@@ -105,15 +114,18 @@ func (q *query) unlessUnscannable(ctx context.Context, copied Rows) (Rows, error
 
 // admit sets the key and the plan of the query, or returns why it does not ask the cache.
 func (q *query) admit(ctx context.Context) client.MissCause {
-	c, s := q.conn, q.statement
-	session, cause := q.examine(ctx)
+	s := q.statement
+	derivedIn, cause := q.examine(ctx)
 	if cause != "" {
 		return cause
 	}
-	settings := c.session.settings
-	key, err := keyOf(s, keyScope{c.Name, session, settings}, q.Args)
+	// The key assumes the session in which the statement was derived. Reading the actual session may
+	// take a round trip, which is spared if the query bypasses the cache anyway.
+	assumed := q.session.keyScope
+	assumed.state = derivedIn
+	key, err := keyOf(s, assumed, q.Args)
 	if err != nil {
-		c.connector.reportObstacle(s.kind, unusableArgument, err)
+		q.connector.reportObstacle(s.kind, unusableArgument, err)
 		return client.MissRefused
 	}
 	q.key = key
@@ -122,30 +134,35 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 	if q.inPage && !admission.MeterOf(ctx).Direct {
 		q.plan = admission.Fill // the page takes the hits for which this query would be worth caching
 	}
-	switch {
-	case q.plan == admission.Bypass:
+	if q.plan == admission.Bypass {
 		return client.MissBypassed
-	case session == "" || session != c.sessionState(ctx, s.kind.payoff, key):
-		if !c.altered { // the settings of the role may have changed since the derivation
-			c.connector.tracked.ForgetDerivation(s.plain)
+	}
+
+	if q.held != nil && derivedIn != "" {
+		q.session = q.held.currentSession(ctx, s.kind.payoff, key)
+	}
+	switch {
+	case derivedIn == "" || derivedIn != q.session.state:
+		if q.held != nil && !q.held.altered { // the settings of the role may have changed since the derivation
+			q.connector.tracked.ForgetDerivation(s.plain)
 		}
 		return client.MissSession
-	case settings != c.session.settings:
+	case assumed.settings != q.session.settings:
 		return q.admit(ctx)
 	}
 	return ""
 }
 
-// examine returns the session in which the statement can be cached now, or why there is none.
-func (q *query) examine(ctx context.Context) (session string, _ client.MissCause) {
-	k, s := q.conn.connector, q.statement
+// examine returns the state of the session in which the statement can be cached now, or why there is none.
+func (q *query) examine(ctx context.Context) (sessionState string, _ client.MissCause) {
+	k, s, held := q.connector, q.statement, q.held
 	lineage := k.tracked.Lineage()
 	switch {
-	case q.conn.state != sqldeps.Idle:
+	case held != nil && held.state != sqldeps.Idle:
 		return "", client.MissTransaction
-	case isFresh(ctx), q.conn.unwrapped:
+	case isFresh(ctx), held != nil && held.unwrapped:
 		return "", client.MissBypassed
-	case q.conn.Opaque:
+	case held != nil && held.Opaque:
 		s.kind.payoff.Advise(adviceWrapper)
 		return "", client.MissRefused
 	case q.Obstacle != nil:
@@ -180,29 +197,30 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 }
 
 // send gives the query to the driver as the program has written it.
-func (q *query) send(ctx context.Context) (Rows, error) {
+func (q *query) send(ctx context.Context, c *Conn) (Rows, error) {
 	if q.Sender != nil {
 		return q.Sender.Send(ctx, q.Args)
 	}
-	return q.conn.backend.Send(ctx, q.Text, q.Args)
+	return c.backend.Send(ctx, q.Text, q.Args)
 }
 
 // pass asks the database. It finds the effects first, because package sql fails the rows of a committed write if its context ends during a wait.
 func (q *query) pass(ctx context.Context) (Rows, error) {
-	if err := q.takeConn(ctx); err != nil {
+	c, err := q.acquire(ctx)
+	if err != nil {
 		return nil, err
 	}
-	c, s := q.conn, q.statement
+	s := q.statement
 	c.beforeStatement(ctx, s)
 	effects := c.effectsBefore(ctx, s)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.payoff.WantsBare(q.key) {
-		return q.sendTimed(ctx)
+		return q.sendTimed(ctx, c)
 	}
 	start := time.Now()
-	inner, err := q.send(ctx)
+	inner, err := q.send(ctx, c)
 	if err == nil && q.plan == admission.Bypass {
 		s.kind.payoff.NoteBypass(q.key, time.Since(start))
 	}
@@ -217,15 +235,15 @@ func (q *query) pass(ctx context.Context) (Rows, error) {
 }
 
 // sendTimed is send, and measures what the statement costs without the cache. If a load would read the rows ahead, so does this.
-func (q *query) sendTimed(ctx context.Context) (Rows, error) {
+func (q *query) sendTimed(ctx context.Context, c *Conn) (Rows, error) {
 	began := time.Now()
-	rows, err := q.send(ctx)
+	rows, err := q.send(ctx, c)
 	if err != nil {
 		q.statement.builtIn.Store(nil) // as in pass
 		return nil, err
 	}
 	if q.key != "" {
-		rows = q.conn.watch(ctx, q.statement, 0, rows)
+		rows = c.watch(ctx, q.statement, 0, rows)
 	}
 	q.statement.kind.payoff.NoteBare(q.key, time.Since(began))
 	return rows, nil

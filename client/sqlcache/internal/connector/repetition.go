@@ -17,8 +17,8 @@ var errOtherSession = errors.New("the connector's own connection has other setti
 // repetition returns a loader with which CheckFreshness runs the query again, on the connector's own connection. It is nil if the arguments cannot
 // be copied.
 func (q *query) repetition() base.Loader {
-	k, original := q.conn.connector, q.conn.session
-	again := query{Call: Call{Text: strings.Clone(q.Text), Args: slices.Clone(q.Args)}, statement: q.statement}
+	k, original := q.connector, q.session.keyScope
+	again := query{Call: Call{Text: strings.Clone(q.Text), Args: slices.Clone(q.Args)}, connector: k, statement: q.statement}
 	for i := range again.Args {
 		if !detach(reflect.ValueOf(&again.Args[i].Value).Elem()) {
 			return nil
@@ -27,11 +27,11 @@ func (q *query) repetition() base.Loader {
 	return func(ctx context.Context, _ []string) ([]base.Result, error) {
 		var result base.Result
 		result.Err = k.own.WithBackend(ctx, func(own Backend) error {
-			again.conn = k.NewConn(own, Traits{})
-			if again.conn.readSession(ctx, k.tracked.Settings()) != nil || again.conn.session.state != original.state || again.conn.session.settings != original.settings {
+			c := k.NewConn(own, Traits{Name: original.frontEnd})
+			if c.readSession(ctx, k.tracked.Settings()) != nil || c.lastSession().keyScope != original {
 				return errOtherSession
 			}
-			rows, v, err := again.track(ctx)
+			rows, v, err := again.runTracked(ctx, c)
 			if err != nil {
 				return err
 			}

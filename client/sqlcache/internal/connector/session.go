@@ -13,52 +13,71 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// session is the sqldeps.SessionState of a connection. It is a part of each key, so it counts for hits too:
+// session holds what decides the result of a query besides its text, its arguments and the rows. It is
+// part of each cache key, because a hit could otherwise return the rows of another schema or role:
 //
-//	1: A fills a key. 2: B runs SET search_path. 3: B gets A's rows.
+//  1. Connection A fills a key.
+//  2. Connection B runs SET search_path.
+//  3. B runs the same query, and gets A's rows.
 type session struct {
-	state string    // empty if nothing can be cached
-	read  time.Time // zero if it is unknown
-
-	settings string        // of extensions, where they differ from their defaults
-	known    int           // how many of those were asked for
-	timeout  time.Duration // the shorter of statement_timeout and lock_timeout; 0 is none
-
-	wasAltered bool // it is unknown because the program may have changed it
+	keyScope
+	timeout time.Duration // the shorter of statement_timeout and lock_timeout; 0 is none
 }
 
-func (c *Conn) alterSession() { c.session, c.altered = session{wasAltered: true}, true }
+// keyScope is the part of a session that goes into cache keys.
+type keyScope struct {
+	frontEnd string // see Traits.Name
+	state    string // the value of sqldeps.SessionState; empty if nothing can be cached
+	settings string // those settings of extensions that differ from their defaults
+}
+
+// sessionReading is the answer that a connection last gave about its session.
+type sessionReading struct {
+	state, settings string // see keyScope
+	timeout         time.Duration
+	at              time.Time // zero if the session is unknown
+	settingCount    int       // how many settings of extensions were asked for
+	wasAltered      bool      // the session is unknown because the program may have changed it
+}
+
+func (c *Conn) alterSession() { c.reading, c.altered = sessionReading{wasAltered: true}, true }
 
 // ForgetSession drops what is known of the session's settings, after a use of the connection that the connector has not seen.
-func (c *Conn) ForgetSession() { c.session = session{wasAltered: c.session.wasAltered} }
+func (c *Conn) ForgetSession() { c.reading = sessionReading{wasAltered: c.reading.wasAltered} }
 
 // IsSessionAltered reports whether a statement may have changed the session since it was last read.
-func (c *Conn) IsSessionAltered() bool { return c.session.wasAltered }
+func (c *Conn) IsSessionAltered() bool { return c.reading.wasAltered }
+
+// lastSession returns the session as it was last read, without asking the database.
+func (c *Conn) lastSession() session {
+	return session{keyScope{c.Name, c.reading.state, c.reading.settings}, c.reading.timeout}
+}
 
 // sessionLife is for what changes without a statement that shows it, such as a reload of the server's configuration.
 const sessionLife = 10 * time.Second
 
-// sessionState returns the settings of the session that decide a result, and reads them again if they are old. Call it only outside of
+// currentSession returns the session, and reads it again if the last reading is outdated. The time for
+// that is charged to payer. After an error, the session has no state. Call it only outside of
 // transactions, because their end undoes SET LOCAL.
-func (c *Conn) sessionState(ctx context.Context, payer *admission.Kind, key string) string {
+func (c *Conn) currentSession(ctx context.Context, payer *admission.Kind, key string) session {
 	settings := c.connector.tracked.Settings()
-	if c.isStandIn() || time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {
-		return c.session.state
+	if time.Since(c.reading.at) <= sessionLife && c.reading.settingCount == len(settings) {
+		return c.lastSession()
 	}
 	began := time.Now()
 	if err := c.readSession(ctx, settings); err != nil {
 		if sqldeps.IsRejection(err) {
 			c.connector.tracked.WarnOfRejection("session", err)
-			c.session = session{read: time.Now(), known: len(settings)}
+			c.reading = sessionReading{at: time.Now(), settingCount: len(settings)}
 		}
-		return ""
+		return session{}
 	}
 	c.connector.servers.caching.Store(true)
 	payer.AddOverhead(time.Since(began))
 	if c.Hooked || c.connector.own.Shared {
 		payer.NoteCheck(key, time.Since(began))
 	}
-	return c.session.state
+	return c.lastSession()
 }
 
 const (
@@ -101,10 +120,10 @@ func (q *sessionQuestion) add(column string, into sql.Scanner) {
 func (c *Conn) takeAnswer(q *sessionQuestion) {
 	timeout := time.Duration(q.timeout.Int64) * time.Millisecond
 	c.locked = q.locked.Bool
-	c.session = session{state: q.state.String, read: time.Now(), known: len(q.names), timeout: timeout}
+	c.reading = sessionReading{state: q.state.String, at: time.Now(), settingCount: len(q.names), timeout: timeout}
 	for i, name := range q.names {
 		if value := q.values[i]; value.Valid && value.String != q.defaults[name] {
-			c.session.settings += fmt.Sprintf(" %s=%q", name, value.String)
+			c.reading.settings += fmt.Sprintf(" %s=%q", name, value.String)
 		}
 	}
 }
