@@ -1,12 +1,13 @@
 // Package drivers looks at the drivers of package sql by reflection, also below wrappers. It must not import them, or each
-// program would link them all. If their private fields change, each result errs on the safe side.
+// program would link them all.
 package drivers
 
 import (
 	"database/sql/driver"
-	"fmt"
 	"reflect"
 	"regexp"
+
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 )
 
 var pgxPackage = regexp.MustCompile(`^github\.com/jackc/pgx/v\d+/stdlib$`)
@@ -54,17 +55,11 @@ func CachesStatements(conn any) bool { return pgxMode(conn) == "cache statement"
 
 // pgxMode returns the name of a connection's default mode, or "" for another driver or a mode that cannot work.
 func pgxMode(conn any) (name string) {
-	defer func() { _ = recover() }() // of reflection, if pgx has other fields
 	Walk(conn, func(layer reflect.Value) bool {
 		if !IsPgx(layer.Type().PkgPath()) || layer.Type().Name() != "Conn" {
 			return true
 		}
-		config := layer.FieldByName("conn").Elem().FieldByName("config").Elem() // which also a connection from a pgxpool has
-		private := config.FieldByName("DefaultQueryExecMode")
-		mode := fmt.Sprint(reflect.ValueOf(private.Int()).Convert(private.Type()).Interface())
-		if mode != "cache statement" || config.FieldByName("StatementCacheCapacity").Int() > 0 {
-			name = mode
-		}
+		name = pgxprivate.QueryMode(layer)
 		return false
 	})
 	return name

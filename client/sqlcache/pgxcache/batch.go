@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
@@ -32,7 +33,7 @@ func (c *checkout) sendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 	r.rules = c.rules.SendBatch(ctx, func() (texts []string) {
 		r.BatchResults = c.conn.SendBatch(ctx, b)
 		for _, queued := range b.QueuedQueries { // pgx has rewritten them
-			texts = append(texts, preparedText(c.conn, queued.SQL))
+			texts = append(texts, pgxprivate.PreparedText(c.conn, queued.SQL))
 			r.hasCallbacks = r.hasCallbacks || queued.Fn != nil
 		}
 		return texts
@@ -43,6 +44,16 @@ func (c *checkout) sendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 	}
 	c.open = r
 	return r
+}
+
+// txOptionsOf returns what the program has passed to Batch.BeginTx. If that cannot be found out, the
+// result is a commit that counts as a write with all effects.
+func txOptionsOf(b *pgx.Batch) (commitQuery string, beginsTx bool) {
+	beginsTx, commitQuery, ok := pgxprivate.BatchTx(b)
+	if !ok {
+		return unknownText + "; COMMIT", false
+	}
+	return commitQuery, beginsTx
 }
 
 func (r *batchResults) Tx() pgx.Tx {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
@@ -49,7 +50,7 @@ func (k *call) resolve(ctx context.Context) {
 		k.all = slices.Concat(k.options, []any{result}, k.values)
 		k.text, k.obstacle = result.text, hasRewriter
 	}
-	if text := preparedText(conn, k.text); text != k.text {
+	if text := pgxprivate.PreparedText(conn, k.text); text != k.text {
 		k.text, k.obstacle = text, namesPrepared
 	}
 }

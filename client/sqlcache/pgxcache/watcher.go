@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
@@ -106,7 +107,7 @@ func (w *watcher) start(ctx context.Context, conn *pgx.Conn, text string, batch 
 	}
 	call := &tracedCall{conn: conn, bypassed: bypassed, batch: batch}
 	if batch == nil {
-		call.text = preparedText(conn, text)
+		call.text = pgxprivate.PreparedText(conn, text)
 		for _, rules := range bypassed {
 			rules.BeforeBypass(ctx, call.text)
 		}
@@ -169,7 +170,7 @@ func (w *watcher) TraceBatchStart(ctx context.Context, conn *pgx.Conn, data pgx.
 // TraceBatchQuery treats a batch as a transaction: its locks count at once, and its writes at its end.
 func (w *watcher) TraceBatchQuery(ctx context.Context, conn *pgx.Conn, data pgx.TraceBatchQueryData) {
 	if call := w.callOn(ctx, conn); call != nil {
-		call.report(ctx, preparedText(conn, data.SQL), data.CommandTag, data.Err, true)
+		call.report(ctx, pgxprivate.PreparedText(conn, data.SQL), data.CommandTag, data.Err, true)
 	}
 }
 
@@ -183,7 +184,7 @@ func (w *watcher) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, data pgx.Tr
 		// After an error, pgx does not trace the remaining statements. They may still be committed, if the
 		// error came from a callback of the program.
 		for _, queued := range call.batch.QueuedQueries {
-			call.report(ctx, preparedText(conn, queued.SQL), pgconn.CommandTag{}, data.Err, true)
+			call.report(ctx, pgxprivate.PreparedText(conn, queued.SQL), pgconn.CommandTag{}, data.Err, true)
 		}
 	}
 	call.report(ctx, "", pgconn.CommandTag{}, data.Err, isInTransaction(conn))

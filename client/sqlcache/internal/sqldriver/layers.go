@@ -5,8 +5,10 @@ import (
 	"database/sql/driver"
 	"reflect"
 	"regexp"
+	"weak"
 
 	"github.com/leasecache/leasecache/client/internal/drivers"
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 )
 
 // A hit never reaches the layers below the connector. So they must not decide what a statement returns:
@@ -43,12 +45,44 @@ func layersOf(conn driver.Conn) (l layers) {
 	switch {
 	case !l.driver.IsValid():
 		l.unknown, l.hooked = cmp.Or(l.unknown, reflect.TypeOf(conn)), true
-	case drivers.IsPgx(l.driver.Type().PkgPath()):
-		l.hooked, l.types = hasResetHook(l.driver), typeMapOf(l.driver)
-		l.ownPings = hasPingHook(l.driver)
+	case l.isPgx():
+		l.hooked, l.types = pgxprivate.HasResetHook(l.driver), typeMapOf(l.driver)
+		l.ownPings = pgxprivate.HasPingHook(l.driver)
 		l.name += l.types.zones()
 	case l.name != "*pq.conn": // the same tracer may wrap both drivers, whose values differ
 		l.name += " pq"
 	}
 	return l
+}
+
+func (l *layers) isPgx() bool { return l.driver.IsValid() && drivers.IsPgx(l.driver.Type().PkgPath()) }
+
+// physical identifies the *pgx.Conn below a connection. It is zero for other drivers.
+func (l *layers) physical() (id weak.Pointer[byte]) {
+	if l.isPgx() {
+		id = pgxprivate.Identity(l.driver)
+	}
+	return id
+}
+
+// unprepared returns the argument with which pgx sends a new text in one round trip, or nil. lib/pq
+// needs no such argument.
+func (l *layers) unprepared() []driver.NamedValue {
+	if l.types == nil || l.unknown != nil {
+		return nil
+	}
+	if mode := pgxprivate.ExecMode(l.driver); mode != nil {
+		return []driver.NamedValue{{Ordinal: 1, Value: mode}}
+	}
+	return nil
+}
+
+// takesFromPool reports whether a connector is from stdlib.GetPoolConnector. An idle connection of ours
+// would then be missing from the program's pool.
+func takesFromPool(c driver.Connector) (pooled bool) {
+	drivers.Walk(c, func(layer reflect.Value) bool {
+		pooled = pooled || pgxprivate.HoldsPool(layer)
+		return true
+	})
+	return pooled
 }

@@ -22,11 +22,6 @@ func TestPgxIsFoundInsideWrappers(t *testing.T) {
 	require.False(t, layersOf(struct{ driver.Conn }{new(stdlib.Conn)}).hooked)
 }
 
-func TestAChangedPgxCountsAsHooked(t *testing.T) {
-	require.True(t, hasResetHook(reflect.ValueOf(struct{ renamed func() }{})))
-	require.True(t, hasResetHook(reflect.ValueOf(struct{ resetSessionFunc, another func() }{nil, func() {}})))
-}
-
 // Package sql looks for optional interfaces, so a wrapper that lacks a new one changes what programs can do.
 func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
 	scanner := &conn{pool: new(pool), layers: layers{types: new(typeMap)}}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/pgxprivate"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
@@ -101,17 +102,15 @@ func (r *scanningRows) ScanColumn(ctx driver.ScanContext, i int, into any) error
 
 // unwrapScanner returns the type map and the destination in a result of pgtype.Map.SQLScanner, if that map knows the column's type.
 func unwrapScanner(scanner any, oid uint32) (_ codec, into any, ok bool) {
-	if _, isScanner := scanner.(sql.Scanner); !isScanner || reflect.TypeOf(scanner).String() != "*pgtype.sqlScannerWrapper" {
+	if _, isScanner := scanner.(sql.Scanner); !isScanner {
 		return nil, nil, false
 	}
-	defer func() { _ = recover() }() // of reflection, if pgx has other fields
-	field := func(name string) reflect.Value {
-		private := reflect.ValueOf(scanner).Elem().FieldByName(name)
-		return reflect.NewAt(private.Type(), private.Addr().UnsafePointer()).Elem()
+	types, into, ok := pgxprivate.UnwrapScanner(scanner)
+	if !ok {
+		return nil, nil, false
 	}
-	types := field("m")
-	known := types.MethodByName("TypeForOID").Call([]reflect.Value{reflect.ValueOf(oid)})[1].Bool()
-	return types.Interface().(codec), field("v").Interface(), known
+	known := reflect.ValueOf(types).MethodByName("TypeForOID").Call([]reflect.Value{reflect.ValueOf(oid)})[1].Bool()
+	return types.(codec), into, known
 }
 
 // isPlain reports whether pgx leaves a destination of this type to package sql.
