@@ -225,6 +225,8 @@ func TestSchedule_Q44_AUnixTimeOfSomeTimeAgoIsNotCached(t *testing.T) {
 	}
 	account := time.Now().Add(-100*time.Hour - 30*time.Minute).Unix()
 	require.True(t, p.isCached(p.cacheWith(below, func(int) []any { return []any{account} }), 1, "Ann"), "a number that is no time")
+	endOfDay := p.cacheWith(below, func(id int) []any { return []any{id + 86400} })
+	require.True(t, p.isCached(endOfDay, int(time.Now().Add(-47*time.Hour).Unix()), "Ann"), "the id begins the period")
 }
 
 func TestSchedule_Q44_AValueOfTodayExpiresBeforeANewDayMayBegin(t *testing.T) {
