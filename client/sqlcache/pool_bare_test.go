@@ -249,3 +249,31 @@ func TestWrapNeedsAWatchedPool(t *testing.T) {
 	watched.ConnConfig.Tracer = own
 	require.ErrorContains(t, wrap(pgxpool.NewWithConfig(ctx, watched)), "set your own tracer first")
 }
+
+// schemaTracer gives each acquired connection the search path that its caller's context names.
+type schemaTracer struct{ afterQueries }
+
+type schemaKey struct{}
+
+func (schemaTracer) TraceAcquireStart(ctx context.Context, _ *pgxpool.Pool, _ pgxpool.TraceAcquireStartData) context.Context {
+	return ctx
+}
+
+func (schemaTracer) TraceAcquireEnd(ctx context.Context, _ *pgxpool.Pool, data pgxpool.TraceAcquireEndData) {
+	path := "DEFAULT"
+	if schema, ok := ctx.Value(schemaKey{}).(string); ok {
+		path = schema + ", public"
+	}
+	_, _ = data.Conn.Exec(ctx, "SET search_path = "+path) // the test's next read shows a failure
+}
+
+func TestSchedule_Q46_ATracerThatSetsTheSessionCountsForHits(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec("CREATE SCHEMA north; CREATE TABLE north.author AS SELECT id, 'Nora' AS name FROM author")
+	p := wrapPool(t, w, openPool(t, w.Start().Server.DSN("postgres"), func(c *pgxpool.Config) {
+		c.ConnConfig.Tracer = schemaTracer{func() {}}
+	}), time.Minute)
+	p.awaitAuthor("Ann")
+	require.False(t, p.hitsAuthor(context.WithValue(t.Context(), schemaKey{}, "north"), "Nora"))
+	p.awaitAuthor("Ann")
+}

@@ -92,6 +92,9 @@ func (c *checkout) takeConn(ctx context.Context) error {
 	}
 	c.acquired, c.physical = result.conn, c.pool.physicalOf(result.conn.Conn())
 	c.isCheckedOut = true
+	if !c.pool.isHooked && c.rules.IsSessionAltered() { // the session was read when the connection was released
+		c.pool.tracerAltersSessions.Store(true)
+	}
 	if c.pool.isHooked || !c.knowsTypes {
 		c.readTypes()
 	}

@@ -28,6 +28,9 @@ type Pool struct {
 	dataKey  string // in the custom data of each connection
 	isHooked bool
 	isClosed atomic.Bool
+	// tracerAltersSessions is set once a tracer of the program has run a SET during Acquire. From then on,
+	// a query's session is not known until it has acquired a connection.
+	tracerAltersSessions atomic.Bool
 }
 
 var poolCount atomic.Int64

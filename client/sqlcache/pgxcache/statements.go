@@ -120,7 +120,7 @@ func (c *checkout) query(ctx context.Context, sql string, args []any) (pgx.Rows,
 }
 
 func (c *checkout) ask(ctx context.Context, k *call) (connector.Rows, error) {
-	if c.acquired == nil && k.rewriter == nil && c.pool.rules.MayHit(k.text) {
+	if c.acquired == nil && k.rewriter == nil && !c.pool.tracerAltersSessions.Load() && c.pool.rules.MayHit(k.text) {
 		return c.pool.rules.Query(ctx, c, k.forConnector())
 	}
 	rules, err := c.Lend(ctx)
