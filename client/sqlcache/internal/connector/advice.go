@@ -22,7 +22,7 @@ func NewObstacle(name, reason, cure string) *Obstacle {
 var (
 	unscannableColumn = NewObstacle("column type", "only the driver can scan the type of a column", "cast it to a built-in type")
 	unusableArgument  = NewObstacle("argument", "an argument cannot be part of a cache key",
-		"pass a plain value in place of a sql.NamedArg, a map, a range, or a struct without a method Value")
+		"pass a plain value, or one whose method Value succeeds; maps, ranges, other structs and sql.NamedArg are not supported")
 	unstorableResult = NewObstacle("result", "its result exceeds 512 KiB, or has an unusual type", "select fewer rows or columns")
 )
 

@@ -21,7 +21,7 @@ import (
 //  3. It asks for the published rows, and gets the cached rows that are in review.
 
 var (
-	errUnsupported = errors.New("cannot be put into a key")
+	errUnsupported = errors.New("has no value that can be put into a key")
 	errPanicked    = errors.New("has a method that panics")
 )
 
@@ -81,8 +81,10 @@ func (w *writer) typedValue(v reflect.Value, t *argumentType, depth int) (needsJ
 	}
 	for _, method := range t.pgxValuers {
 		results := method.Call([]reflect.Value{v})
-		w.failed = w.failed || !results[1].IsNil()
-		w.argument(results[0].Interface(), depth+1)
+		succeeded := results[1].IsNil() // Int64Value of a decimal may fail, but then pgx sends nothing with it
+		if w.flag(succeeded); succeeded {
+			w.argument(results[0].Interface(), depth+1)
+		}
 	}
 	if t.isValuer && isOpaque(kind) {
 		return t.needsJSON

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"math/big"
 	"net/netip"
 	"testing"
 	"time"
@@ -36,6 +37,8 @@ func TestSchedule_Q23_DifferentArgumentsHaveDifferentKeys(t *testing.T) {
 		{ip}, {ip.Next()}, {netip.AddrFrom16(ip.As16())}, {netip.Addr{}}, {[]netip.Addr{ip}},
 		{netip.PrefixFrom(ip, 24)}, {netip.PrefixFrom(ip, 25)}, {netip.AddrPortFrom(ip, 1)}, {netip.AddrPortFrom(ip, 2)},
 		{stringer(1)}, {stringer(2)}, {(*stringer)(nil)}, // their String is the same
+		{amount{pgtype.Numeric{Int: big.NewInt(125), Exp: -1, Valid: true}}}, // its Int64Value fails
+		{amount{pgtype.Numeric{Int: big.NewInt(126), Exp: -1, Valid: true}}},
 	} {
 		key, err := keyOfArgs(args...)
 		require.NoError(t, err)
@@ -54,6 +57,7 @@ type (
 	textMarshaler int // with a pointer receiver
 	nilValuer     []int
 	twoValuers    struct{}
+	amount        struct{ pgtype.Numeric }
 	panicking     int
 	ownArray      string
 )
