@@ -2,7 +2,6 @@ package sqldeps
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strings"
 )
@@ -12,15 +11,15 @@ func (n *narrowing) advice(sc *scan) string {
 	if sc.renamed != "" {
 		return sc.renamed
 	}
+	own := slices.DeleteFunc(slices.Concat(sc.equalities, sc.optional, n.joins), func(e equality) bool { return e.scan != sc })
+	slices.SortStableFunc(own, func(a, b equality) int { return compareColumns(a.column, b.column) })
 	for _, flags := range []bool{false, true} {
 		if flags && sc.ignoresCase {
 			return adviceCase
 		}
-		for i := range sc.columns {
-			for _, e := range slices.Concat(sc.equalities, sc.optional, n.joins) {
-				if e.field == (field{sc, &sc.columns[i]}) && n.isKnown(e.operand) && (flags || !e.isFlag()) {
-					return cmp.Or(n.cure(e), "the server does not look its rows up by "+e.column.Name+" in this join")
-				}
+		for _, e := range own {
+			if n.isKnown(e.operand) && (flags || !e.isFlag()) {
+				return cmp.Or(n.cure(e), "the server does not look its rows up by "+e.column.Name+" in this join")
 			}
 		}
 	}
@@ -57,7 +56,7 @@ func (n *narrowing) isKnown(o operand) bool {
 
 // isFlag reports whether an equality probably selects a large part of its table, as state = 'open' does.
 func (e *equality) isFlag() bool {
-	return !e.column.unique && (e.column.flag || e.column.Enum || len(e.parameters)+len(e.fields) == 0)
+	return !e.column.unique && (e.column.isFlag || e.column.Enum || len(e.parameters)+len(e.fields) == 0)
 }
 
 // cure is obstacle, but advises by_index only if the statement would then depend on few rows.
@@ -72,32 +71,6 @@ func (n *narrowing) cure(e equality) string {
 	marked.column = new(*e.column)
 	marked.column.Indexed, marked.column.Logged = true, true
 	return cmp.Or(n.obstacle(marked), n.obstacle(e))
-}
-
-// findFlags reads the statistics of the tables for which advice may be needed.
-func (p *plan) findFlags(ctx context.Context, tx Session) error {
-	var oids []uint32
-	for _, s := range p.scans {
-		if slices.ContainsFunc(s.equalities, func(e equality) bool { return !e.column.Marked() }) {
-			oids = append(oids, s.oid)
-		}
-	}
-	if len(oids) == 0 {
-		return nil
-	}
-	const query = `SELECT c.oid::int8, attname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
-		LATERAL (SELECT attname FROM pg_stats WHERE schemaname = nspname AND tablename = relname AND n_distinct BETWEEN 1 AND 4 OFFSET 0) s
-		WHERE c.oid = ANY ($1::text::oid[])`
-	var oid uint32
-	var name string
-	return tx.Query(ctx, query, []any{arrayOfOIDs(oids)}, []any{&oid, &name}, func() {
-		for _, s := range p.scans {
-			for i := range s.columns {
-				c := &s.columns[i]
-				c.flag = c.flag || s.oid == oid && c.Name == name
-			}
-		}
-	})
 }
 
 // Advice says which tables count as a whole, and what would narrow them. It is empty if none does.

@@ -15,7 +15,7 @@ func _(r *relation, p prepared, s *Statement, used *words, m meaning, t token, i
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q2: a partition has a marker of its own").In((*Statement).add).Replace(Marker(r.root), Marker([]byte(r.name))).
 		Args("-test.run=Q6_Differential/installed")
-	mutant.New("Q2: a statement may write").In(Derive).Never(p.writes).
+	mutant.New("Q2: a statement may write").In(derive).Never(p.writes).
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q9: a temporary table may hide a followed one").In(sameTables).Never(r.named).
 		Args("-test.run=Q9_TablesThat")
@@ -23,7 +23,7 @@ func _(r *relation, p prepared, s *Statement, used *words, m meaning, t token, i
 		Args("-test.run=Q9_TablesThat")
 	mutant.New("Q3: the words of a view do not count").In((*Statement).add).Replace(used.add(r.view), used.add("SELECT")).
 		Args("-test.run=Q2_/installed")
-	mutant.New("Q3: any function is believed").In(Derive).Never(m.unsafeCall.Valid).
+	mutant.New("Q3: any function is believed").In(derive).Never(m.unsafeCall.Valid).
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q3: a literal may read the clock").In((*words).add).Never(readsClock(t.text)).
 		Args("-test.run=Q2_/installed")
@@ -31,7 +31,7 @@ func _(r *relation, p prepared, s *Statement, used *words, m meaning, t token, i
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q3: an argument may read the clock").In((*Statement).CheckArguments).Never(s.mayBeTime[i]).
 		Args("-test.run=Q3_")
-	mutant.New("Q3: a text is never cast to a time").In(Derive).Never(m.castsToTime).
+	mutant.New("Q3: a text is never cast to a time").In(derive).Never(m.castsToTime).
 		Args("-test.run=Q3_")
 }
 
@@ -54,13 +54,15 @@ func _(s *Search, nd *node, sc *scan, c *Column, r *planReader, m meaning, from 
 		Args("-test.run=Q11_Probes")
 	mutant.New("Q11: a probe that has stopped early counts").In(queryValues).Never(n > maxProbed).
 		Args("-test.run=Q11_Limits")
+	mutant.New("Q11: a substitute that needs a query gets no marker").In((*Search).Done).Always(len(s.unspelled) == 0).
+		Args("-test.run=Q11_TooMany")
 	mutant.New("Q12: any cast keeps a value").In((*conditionParser).operand).Replace(kind == o.kind && array == o.array, array || kind != "").
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q12: a text is taken for the number that the log has").In((*Search).plainValues).Never(numbers != (spelling == integers)).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q12: the text of an array is taken for one element").In((*Search).plainValues).Never(array != strings.HasSuffix(s.types[n-1], "[]")).
 		Args("-test.run=Q10_/installed")
-	mutant.New("Q12: a collation is ignored").In(Derive).Replace(m.looseName || m.looseValue, false).
+	mutant.New("Q12: a collation is ignored").In(derive).Replace(m.looseName || m.looseValue, false).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q12: all encodings agree").In((*Statement).spellsAsTheLog).Always(st.utf8).
 		Args("-test.run=Q12_")

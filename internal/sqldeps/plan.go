@@ -226,7 +226,7 @@ func readPlan(ctx context.Context, tx Session, text string, prep *prepared, rela
 		return nil, notUnderstood
 	}
 	r.findEqualities(top[0].Plan)
-	if err := r.findFlags(ctx, tx); err != nil {
+	if err := r.readEstimates(ctx, tx); err != nil {
 		return nil, err
 	}
 	return &r.plan, r.readIndexes(ctx, tx)

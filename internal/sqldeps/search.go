@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// These limit the markers of a lookup, and the rows that a probe reads. Beyond them, the table's marker stands in.
+// These limit the markers of a lookup, and the rows that a probe reads. Beyond them, a substitute or the table's marker stands in.
 const maxValues, maxProbed = 100, 1000
 
 // Search finds the markers of one run of a statement, in steps. The caller must read those of each step before the next, and all before it
@@ -27,6 +27,9 @@ type Search struct {
 	room   int                  // for markers of rows
 	values map[*lookup][]string // nil for all rows
 	found  map[string]bool
+	// unspelled holds the remaining substitutes of lookups that have failed, where the first one has
+	// arguments that only the server can spell.
+	unspelled [][]*lookup
 }
 
 // Search begins one, and returns the markers that need no query. It takes those of tables once it has so many of rows. CheckArguments comes first.
@@ -46,7 +49,7 @@ func (s *Statement) Search(args []any, room int) (_ *Search, markers []string) {
 }
 
 // Done reports whether all markers are found.
-func (s *Search) Done() bool { return len(s.values) == len(s.lookups) }
+func (s *Search) Done() bool { return len(s.values) == len(s.lookups) && len(s.unspelled) == 0 }
 
 // Next returns the markers of the next step. Each query passes through complete, and must then get a new snapshot on the primary.
 func (s *Search) Next(ctx context.Context, tx Session, complete func(query string) string, known Probed) (markers []string, _ error) {
@@ -71,6 +74,16 @@ func (s *Search) Next(ctx context.Context, tx Session, complete func(query strin
 			return nil, err
 		}
 		markers = s.settle(markers, l, values)
+	}
+	for len(s.unspelled) > 0 {
+		l, rest := s.unspelled[0][0], s.unspelled[0][1:]
+		s.unspelled = s.unspelled[1:]
+		query, args := s.spellingQuery(l)
+		values, err := queryValues(ctx, tx, query, complete, args...)
+		if err != nil {
+			return nil, err
+		}
+		markers = s.cover(markers, l, s.selection(l, values), rest)
 	}
 	return markers, nil
 }
@@ -126,21 +139,38 @@ func queryValues(ctx context.Context, tx Session, query string, complete func(st
 
 // settle notes the values of a lookup, and appends their markers.
 func (s *Search) settle(markers []string, l *lookup, values []string) []string {
-	values, column := s.selection(l, values), &l.column
-	s.values[l] = values
-	for _, other := range l.otherwise {
-		if plain, ok := s.plainValues(other); ok && values == nil {
-			values, column = s.selection(other, plain), &other.column
-		}
-	}
-	if values == nil || s.found[l.table.Marker] {
+	s.values[l] = s.selection(l, values)
+	return s.cover(markers, l, s.values[l], l.otherwise)
+}
+
+// cover appends the markers for the selected values of a lookup. If selected is nil, it tries the
+// substitutes in turn, and finally takes the marker of the whole table.
+func (s *Search) cover(markers []string, l *lookup, selected []string, substitutes []*lookup) []string {
+	if s.found[l.table.Marker] || selected == nil && len(substitutes) == 0 {
 		return s.addMarker(markers, l.table.Marker)
 	}
-	for _, value := range values {
-		markers = s.addMarker(markers, column.Marker(l.table.Marker, []byte(value)))
+	if selected == nil {
+		next := substitutes[0]
+		values, isPlain := s.plainValues(next)
+		if !isPlain && !(next.optional && isNull(s.args[next.parameters[0]-1])) { // a missing filter is not worth a query
+			s.unspelled = append(s.unspelled, substitutes)
+			return markers
+		}
+		return s.cover(markers, next, s.selection(next, values), substitutes[1:])
 	}
-	s.room -= len(values)
+	for _, value := range selected {
+		markers = s.addMarker(markers, l.column.Marker(l.table.Marker, []byte(value)))
+	}
+	s.room -= len(selected)
 	return markers
+}
+
+// isNull reports whether an argument is probably sent as NULL, because it contains no text or number.
+func isNull(arg any) bool {
+	for range Leaves(arg) {
+		return false
+	}
+	return true
 }
 
 // selection returns the distinct values of a lookup with its constants, or nil if they do not stand for its rows.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -20,11 +21,21 @@ const (
 
 const queriedView = "CREATE OR REPLACE VIEW queried AS SELECT id, version FROM queried_item"
 
-// queriesOfARow depend on the row's marker, on markers that a probe finds, and on the whole table.
+// queriesOfARow depend on the row's marker, on markers that a probe finds, on the whole table, and on the substitute for
+// a list that is too long.
 var queriesOfARow = []string{
 	"SELECT id, version FROM queried WHERE id = $1",
 	"SELECT q.id, version FROM queried_link l JOIN queried q ON q.id = l.item WHERE l.name = $1",
 	"SELECT id, version FROM queried WHERE id + 0 = $1",
+	"SELECT id, version FROM queried WHERE id IN ($1" + missingIDs(100) + ") AND id IN ($1, -1)",
+}
+
+// missingIDs returns the end of an SQL list, with n ids that no row has.
+func missingIDs(n int) (list string) {
+	for id := range n {
+		list += fmt.Sprint(", ", -1-id)
+	}
+	return list
 }
 
 // createQueriedTable moves the rows of the cached queries into a child of item. The writers of the other rows would leave whole tables no hit.

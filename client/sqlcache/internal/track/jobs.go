@@ -64,6 +64,18 @@ func (all *jobs[T]) known(key string) T {
 // forget lets the next call of get run the job again.
 func (all *jobs[T]) forget(key string) { all.results.Delete(key) }
 
+// replace runs a job whose result takes the place of the known one, and waits for it. The known result
+// stays in use meanwhile, and also if the job fails or returns false.
+func (all *jobs[T]) replace(ctx context.Context, key string, work func(context.Context) (_ T, isBetter bool)) {
+	_, _ = all.inTurn(ctx, func(ctx context.Context) (T, error) {
+		value, isBetter := work(ctx)
+		if isBetter {
+			all.results.Put(key, jobResult[T]{value: value})
+		}
+		return value, nil
+	})
+}
+
 // get returns the result of a job, and starts the job if there is none. It waits until the job is as old as patience, and then returns
 // errPending. A failed job is repeated after a growing pause. Nobody waits for that, because it will probably fail again.
 func (all *jobs[T]) get(ctx context.Context, key string, patience time.Duration, work func(context.Context) (T, error)) (none T, _ error) {

@@ -31,7 +31,7 @@ func (in *installation) planIndexes(ctx context.Context, tables []*listed, c *ca
 			}
 			bytes = max(bytes, large[r.OID])
 			// Nearly every table has some markable column, so a pattern counts only for those that are meant for lookups.
-			wanted := slices.DeleteFunc(slices.Clone(columns[r.OID]), func(c sqldeps.Column) bool { return !c.Indexed && !c.ForeignKey && !t.byName })
+			wanted := slices.DeleteFunc(slices.Clone(columns[r.OID]), func(c sqldeps.Column) bool { return !c.IsForLookups() && !t.byName })
 			lacking := in.lackingColumns(l, wanted)
 			switch why := in.asPublished(l).rejection(byAllColumns); {
 			case len(lacking) == 0:

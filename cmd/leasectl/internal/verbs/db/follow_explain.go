@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -122,7 +123,7 @@ func printExplanation(c *cobra.Command, o *cli.Options, statement *sqldeps.State
 	} else {
 		out.Cached = true
 		for _, t := range statement.Tables {
-			out.Tables = append(out.Tables, explainedTable{t.Name, t.Marker, statement.Rows(t), t.Whole, statement.Fallbacks(t)})
+			out.Tables = append(out.Tables, explainTable(t, statement.Dependencies(t)))
 		}
 	}
 	if o.JSON() {
@@ -144,11 +145,34 @@ type explanation struct {
 }
 
 type explainedTable struct {
-	Name      string   `json:"name"`
-	Marker    string   `json:"marker"`              // without the namespace
-	Rows      []string `json:"rows,omitempty"`      // none if it depends on all
-	Advice    string   `json:"advice,omitempty"`    // what would change that
-	Fallbacks []string `json:"fallbacks,omitempty"` // when it depends on all rows after all
+	Name      string      `json:"name"`
+	Marker    string      `json:"marker"`              // without the namespace
+	Rows      []string    `json:"rows,omitempty"`      // none if it depends on all
+	Advice    string      `json:"advice,omitempty"`    // what would change that
+	Fallbacks []string    `json:"fallbacks,omitempty"` // when it depends on all rows after all
+	Wider     []widerRows `json:"wider,omitempty"`     // when it depends on other rows, but not on all
+
+	dependencies []sqldeps.Dependency
+}
+
+type widerRows struct {
+	When string `json:"when"`
+	Rows string `json:"rows"`
+}
+
+func explainTable(t *sqldeps.Table, dependencies []sqldeps.Dependency) explainedTable {
+	e := explainedTable{Name: t.Name, Marker: t.Marker, Advice: t.Whole, dependencies: dependencies}
+	for _, s := range dependencies {
+		e.Rows = append(e.Rows, s.Rows)
+		for _, f := range s.Fallbacks {
+			if f.Rows != "" {
+				e.Wider = append(e.Wider, widerRows(f))
+			} else if !slices.Contains(e.Fallbacks, f.When) {
+				e.Fallbacks = append(e.Fallbacks, f.When)
+			}
+		}
+	}
+	return e
 }
 
 func (e *explanation) print(w io.Writer) error {
@@ -159,11 +183,11 @@ func (e *explanation) print(w io.Writer) error {
 		text = "cached, until the schema or one of these changes:\n"
 	}
 	for _, t := range e.Tables {
-		for _, rows := range t.Rows {
-			text += "  " + render.Quote(t.Name) + ": rows with " + render.Quote(rows) + "\n"
-		}
-		for _, when := range t.Fallbacks {
-			text += "    any row if " + render.Quote(when) + "\n"
+		for _, s := range t.dependencies {
+			text += "  " + render.Quote(t.Name) + ": " + describeRows(s.Rows) + "\n"
+			for _, f := range s.Fallbacks {
+				text += "    " + describeRows(f.Rows) + " if " + render.Quote(f.When) + "\n"
+			}
 		}
 		if t.Advice != "" {
 			text += "  " + render.Quote(t.Name) + ": any row\n    " + render.Quote(t.Advice) + "\n"
@@ -171,4 +195,11 @@ func (e *explanation) print(w io.Writer) error {
 	}
 	_, err := io.WriteString(w, text)
 	return err
+}
+
+func describeRows(condition string) string {
+	if condition == "" {
+		return "any row"
+	}
+	return "rows with " + render.Quote(condition)
 }
