@@ -9,7 +9,7 @@ import (
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
 func _(ctx context.Context, c, held *Conn, q *query, k *Connector, b *Batch, all *returnedSessions, other *returnedSession,
-	s *statement, r *WatchedRows, effects sqldeps.Effects, err error, holdsLock, mayHoldLock bool) {
+	s *statement, r *WatchedRows, effects sqldeps.Effects, err error, bypass Bypass) {
 	mutant.New("Q33: open rows owe nothing").In((*WatchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*WatchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
 	mutant.New("Q34: Eventual covers more than rows").In((*Conn).record).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
@@ -31,9 +31,11 @@ func _(ctx context.Context, c, held *Conn, q *query, k *Connector, b *Batch, all
 	mutant.New("Q41: a pool with hooks shares a session").In((*Conn).Return).Never(c.Hooked).Args("-test.run=Q41_")
 	mutant.New("Q42: a load takes any connection").In((*query).acquireForLoad).
 		Never(c.currentSession(ctx, q.statement.kind.payoff, q.key).keyScope != q.session.keyScope).Args("-test.run=Q42_")
-	mutant.New("Q46: a claim of the bare pool needs no barrier").In((*Conn).AfterBypass).Never(mayHoldLock).Args("-test.run=Q46_")
+	mutant.New("Q46: a claim of the bare pool needs no barrier").In((*Conn).AfterBypass).
+		Never(grantsLock(effects, !bypass.FoundNothing)).Args("-test.run=Q46_")
 	mutant.New("Q46: a lock of the bare pool owes nothing").In((*Conn).AfterBypass).Skip(c.gotLock).Args("-test.run=Q46_")
-	mutant.New("Q46: a late claim owes nothing").In((*Conn).AfterBypass).Never(holdsLock).Args("-test.run=Q46_")
+	mutant.New("Q46: a late claim owes nothing").In((*Conn).AfterBypass).
+		Never(!bypass.FoundNothing || !s.Single).Args("-test.run=Q46_")
 	mutant.New("Q45: an update returns without a barrier").In((*Connector).AwaitUpdate).
 		Always(isEventual(ctx)).Args("-test.run=Q45_")
 }
