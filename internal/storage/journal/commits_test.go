@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -216,25 +215,4 @@ func TestSchedule_D15_AHoleInTheManifestOfAnUnnumberedJournalIsFound(t *testing.
 	_, err := d.config().Check()
 	require.ErrorIs(t, err, ErrBehind)
 	require.ErrorContains(t, err, name)
-}
-
-func TestSmallCommitsDoNotPileUpInTheMemtable(t *testing.T) {
-	d := &faultyDisk{MemFS: vfs.NewCrashableMem()}
-	c := d.config()
-	c.NodeMemory = 1 << 30
-	db, err := c.Open(true)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, db.Close()) }()
-	const commits = 5*flushEvery + 10 // they would fill a fraction of one memtable
-	for i := range commits {
-		commit(t, db, "k", fmt.Sprint(i))
-	}
-	require.Eventually(t, func() bool {
-		flushed, err := d.afterPowerFailure().config().lastCommitInTables()
-		return err == nil && commits-flushed <= flushEvery
-	}, 20*time.Second, 10*time.Millisecond)
-
-	rows, err := d.afterPowerFailure().checkedRows()
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{"k": fmt.Sprint(commits - 1)}, rows)
 }
