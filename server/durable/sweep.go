@@ -42,7 +42,8 @@ func (s *Shard) tend() {
 	s.countStuckBackup()
 	s.failOldWaits()
 	hasBacklog := slices.ContainsFunc(s.feeds, func(f *feed) bool { return len(f.changed) > maxBacklog })
-	if !hasBacklog && !s.store.journal.isStuck() && s.admitToDisks() == nil { // no reader waits, so the queues would grow without end
+	// No reader waits for this work, so the queues would grow without end if it ignored their limits.
+	if !hasBacklog && !s.store.journal.isStuck() && s.admitToDisks() == nil {
 		s.passSlidesOn()
 	}
 }

@@ -59,8 +59,9 @@ func (a *agent) endPredecessors(st *control.State) (entries []control.Entry) {
 		if s.Node != a.n.id.Node || s.Life == a.n.life || id == a.n.resumed.Session {
 			continue
 		}
-		hasEnded := alone || slices.Contains(a.endedLives, s.Life) || id == a.n.recovery.Journal.Saved // otherwise it may run on a copy
-		if a.n.loadedShards(st, id) > 0 && (a.session == 0 || st.HasDurable()) {                       // without a session, st may be old
+		// Unless the session is known to have ended, its process may still run on a copy of this directory.
+		hasEnded := alone || slices.Contains(a.endedLives, s.Life) || id == a.n.recovery.Journal.Saved
+		if a.n.loadedShards(st, id) > 0 && (a.session == 0 || st.HasDurable()) { // without a session, st may be old
 			entries = append(entries, a.claim(st, id, hasEnded)...)
 			continue
 		}

@@ -16,7 +16,10 @@ type Obstacle struct {
 
 // NewObstacle returns an Obstacle whose warnings are counted under name.
 func NewObstacle(name, reason, cure string) *Obstacle {
-	return &Obstacle{warning.Cause{Name: name, Message: "a query is not cached, because " + reason, Cure: cure}, reason + ": " + cure}
+	return &Obstacle{
+		cause:  warning.Cause{Name: name, Message: "a query is not cached, because " + reason, Cure: cure},
+		advice: reason + ": " + cure,
+	}
 }
 
 var (
@@ -27,7 +30,8 @@ var (
 )
 
 // adviceWrapper is not an Obstacle, because the front end logs it once for all statements.
-const adviceWrapper = "an unknown wrapper lies between the connector and the driver: put it around the connector, or set Options.TransparentWrappers"
+const adviceWrapper = "an unknown wrapper lies between the connector and the driver: " +
+	"put it around the connector, or set Options.TransparentWrappers"
 
 var errSeeTop = errors.New("`leasectl top` shows the statement of this kind")
 

@@ -57,7 +57,8 @@ func (c *Config) recoverJournal() (consensus.RecoveredJournal, error) {
 		}
 	}
 	if err != nil {
-		return consensus.RecoveredJournal{}, c.withAdvice(fmt.Errorf("%s is lost or damaged: %w", filepath.Join(c.path(), headName), err))
+		err = fmt.Errorf("%s is lost or damaged: %w", filepath.Join(c.path(), headName), err)
+		return consensus.RecoveredJournal{}, c.withAdvice(err)
 	}
 	defer head.Close()
 	if err := head.Head.Mark.CheckOwner(c.Owner); err != nil {
@@ -89,7 +90,8 @@ func (c *Config) withAdvice(err error) error {
 			"--accept-older-journal, which accepts the older state and brings deleted values back, "+
 			"or delete %s to start without its values", err, c.path())}
 	}
-	return fmt.Errorf("cannot read the durable values in %s: %w: repair that, or delete this directory to start without them", c.path(), err)
+	return fmt.Errorf("cannot read the durable values in %s: %w: repair that, or delete this directory to start without them",
+		c.path(), err)
 }
 
 // load checks the journal for damage, and reads its values into the store.
