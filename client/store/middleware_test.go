@@ -57,7 +57,8 @@ func TestOneCallerTakesAValue(t *testing.T) {
 	c.takeSent()
 	_, err := resets.Take(ctx, 200)
 	require.NoError(t, err)
-	require.Equal(t, "mg md", c.takeSent())
+	// After the faults above, the client may fetch the shard map with lm at any moment.
+	require.Regexp(t, `^(lm )*mg (lm )*md( lm)*$`, c.takeSent())
 	_, err = resets.Take(ctx, 200)
 	require.ErrorIs(t, err, store.ErrNotFound)
 }
