@@ -9,11 +9,15 @@ import (
 // Cached queries need the database, the follower and all nodes at once. Overlapping faults seldom leave them that, and a
 // fault that meets no cached query shows nothing about them. So the lanes of those faults keep a truce now and then, until
 // the queries hit again.
+//
+// On a slow machine the load alone keeps the follower from meeting its bound. If a truce is not enough, the other workloads
+// therefore rest until it ends.
 
 const (
-	betweenTruces = 15 * time.Second
-	longestTruce  = 20 * time.Second
-	truceProgress = 2
+	betweenTruces  = 15 * time.Second
+	truceUnderLoad = 5 * time.Second
+	truceAtRest    = 15 * time.Second
+	truceProgress  = 2
 )
 
 // hitsOfQueries has a figure for each kind of reader.
@@ -23,7 +27,11 @@ var hitsOfQueries = []string{connectorHits, poolHits, spinningMemoryHits, queryH
 func (r *run) holdTruces() {
 	for r.running() {
 		r.truce.Lock()
-		r.awaitProgress(0, longestTruce, truceProgress, hitsOfQueries)
+		if !r.awaitProgress(0, truceUnderLoad, truceProgress, hitsOfQueries) {
+			r.resting.Store(true)
+			r.awaitProgress(0, truceAtRest, truceProgress, hitsOfQueries)
+			r.resting.Store(false)
+		}
 		r.truce.Unlock()
 		r.sleep(betweenTruces)
 	}
@@ -44,12 +52,15 @@ const (
 	longestCalm  = 12 * time.Second
 )
 
-// awaitProgress waits for some time, and then until each figure has grown by some amount.
-func (r *run) awaitProgress(least, most time.Duration, by int64, figures []string) {
+// awaitProgress waits for some time, and then until each figure has grown by some amount. It reports whether they have.
+func (r *run) awaitProgress(least, most time.Duration, by int64, figures []string) bool {
 	began, before := time.Now(), r.figures.snapshot()
 	lags := func(figure string) bool { return r.figures.snapshot()[figure] < before[figure]+by }
 	r.sleep(least)
-	for slices.ContainsFunc(figures, lags) && time.Since(began) < most && r.running() {
-		r.sleep(100 * time.Millisecond)
+	for slices.ContainsFunc(figures, lags) {
+		if time.Since(began) >= most || !r.sleep(100*time.Millisecond) {
+			return false
+		}
 	}
+	return true
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/sqlfence"
@@ -36,6 +37,7 @@ type run struct {
 	follower  follower
 	durable   durableKeys
 	truce     sync.RWMutex // a truce locks it, and the faults that it excludes share it
+	resting   atomic.Bool  // whether all workloads except the cached queries skip their steps
 
 	figures    figures
 	timeline   timeline
@@ -97,7 +99,9 @@ func (r *run) play() {
 			step := w.start(r, r.random(fmt.Sprint(w.name, i)))
 			r.tasks.Go(func() {
 				for r.sleep(w.pause) {
-					step()
+					if w.name == cachedQueries || !r.resting.Load() {
+						step()
+					}
 				}
 			})
 		}
