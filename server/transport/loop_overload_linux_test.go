@@ -110,7 +110,13 @@ func TestOverloadIsFoundWhileOtherGoroutinesTakeTheThreads(t *testing.T) {
 
 func TestARunningLoopRejectsAFlood(t *testing.T) {
 	transport, addr := StartAdmitting(t, Admission{OverloadDelay: 4 * time.Millisecond}, 1, false)
-	requests := []byte(strings.Repeat("get"+strings.Repeat(" k", 100)+"\r\n", 1000))
+	request := "get" + strings.Repeat(" k", 100) + "\r\n"
+	if underRace {
+		// Rejections begin after about 25 full reads of each connection. With the race detector, that many
+		// keys would take half a minute of CPU time, so a value fills most of each read.
+		request += "set padding 0 0 4000\r\n" + strings.Repeat("v", 4000) + "\r\n"
+	}
+	requests := []byte(strings.Repeat(request, 1000))
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for range 2 * overloadConns {

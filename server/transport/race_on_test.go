@@ -2,6 +2,5 @@
 
 package transport
 
-// underRace reduces tests that run in one goroutine: with the race detector they are ten times
-// slower, and find nothing more.
+// underRace lets tests do less work, because the race detector makes them at least ten times slower.
 const underRace = true
