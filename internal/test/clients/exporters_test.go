@@ -35,7 +35,7 @@ func TestPrometheusExporter(t *testing.T) {
 	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	exporter := filepath.Join(t.TempDir(), "memcached_exporter")
-	build := command(t, 10*time.Minute, "go", "build", "-C", "testdata/exporter", "-o", exporter, "github.com/prometheus/memcached_exporter/cmd/memcached_exporter")
+	build := goCommand(t, "build", "-C", "testdata/exporter", "-o", exporter, "github.com/prometheus/memcached_exporter/cmd/memcached_exporter")
 	if said, err := build.CombinedOutput(); err != nil {
 		absent(t, "memcached_exporter", "it with access to a Go module proxy ("+string(bytes.TrimSpace(said))+")")
 		return

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,11 +20,11 @@ func TestFrameworks(t *testing.T) {
 		return
 	}
 	const dir = "../../../docs/examples/frameworks"
-	if said, err := command(t, 2*time.Minute, "go", "-C", dir, "mod", "download").CombinedOutput(); err != nil {
+	if said, err := goCommand(t, "-C", dir, "mod", "download").CombinedOutput(); err != nil {
 		absent(t, "one of the Go frameworks", "it with access to a Go module proxy ("+string(bytes.TrimSpace(said))+")")
 		return
 	}
-	said, err := command(t, 10*time.Minute, "go", "-C", dir, "test", "-vet=off", "-count=1", "./...").CombinedOutput()
+	said, err := goCommand(t, "-C", dir, "test", "-vet=off", "-count=1", "./...").CombinedOutput()
 	require.NoError(t, err, "%s", said)
 
 	// The first of these sets no Request.Pattern, and the second only that of the innermost route.
@@ -34,9 +33,9 @@ func TestFrameworks(t *testing.T) {
 		require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
 		modfile := "-modfile=" + filepath.Join(copied, "go.mod")
 		const chi = "github.com/go-chi/chi/v5"
-		said, err = command(t, time.Minute, "go", "-C", dir, "mod", "edit", modfile, "-replace", chi+"="+chi+"@"+version).CombinedOutput()
+		said, err = goCommand(t, "-C", dir, "mod", "edit", modfile, "-replace", chi+"="+chi+"@"+version).CombinedOutput()
 		require.NoError(t, err, "%s", said)
-		said, err = command(t, 10*time.Minute, "go", "-C", dir, "test", modfile, "-mod=mod", "-vet=off", "-count=1", "./pathvalues").CombinedOutput()
+		said, err = goCommand(t, "-C", dir, "test", modfile, "-mod=mod", "-vet=off", "-count=1", "./pathvalues").CombinedOutput()
 		require.NoError(t, err, "chi %s: %s", version, said)
 	}
 }

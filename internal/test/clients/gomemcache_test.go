@@ -43,7 +43,7 @@ func TestGomemcachesOwnTests(t *testing.T) {
 // compileGomemcachesTests compiles the tests of the version in go.mod.
 func compileGomemcachesTests(t *testing.T) string {
 	t.Helper()
-	out, err := command(t, time.Minute, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/bradfitz/gomemcache").Output()
+	out, err := goCommand(t, "list", "-m", "-f", "{{.Dir}}", "github.com/bradfitz/gomemcache").Output()
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(strings.TrimSpace(string(out)))))
@@ -65,7 +65,7 @@ func compileGomemcachesTests(t *testing.T) string {
 		text = strings.ReplaceAll(text, old, instead)
 	}
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	cmd := command(t, 2*time.Minute, "go", "test", "-mod=mod", "-vet=off", "-c", "-o", "gomemcache.test", "./memcache")
+	cmd := goCommand(t, "test", "-mod=mod", "-vet=off", "-c", "-o", "gomemcache.test", "./memcache")
 	cmd.Dir = dir
 	said, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", said)

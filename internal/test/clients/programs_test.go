@@ -138,6 +138,16 @@ func command(t *testing.T, limit time.Duration, name string, args ...string) *ex
 	return cmd
 }
 
+// goCommand returns a run of the go command without cgo, so that it can reuse what `make lint` and
+// `make test-short` have compiled. `make race` turns cgo on, and with that setting the command would
+// compile every package again, including leasecached and leasectl for the tests that start them.
+func goCommand(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := command(t, 10*time.Minute, "go", args...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	return cmd
+}
+
 // absent logs that a client is not installed, or fails the test if it is required.
 func absent(t *testing.T, what, install string) {
 	t.Helper()
