@@ -121,7 +121,11 @@ func TestABusyLoopDelaysNoQuietLoop(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	_, addr := StartAdmitting(t, Admission{}, 2, false)
 	busy, quiet := dialHidden(t, addr), dialHidden(t, addr) // each new connection goes to the loop with the fewest
-	work := []byte(strings.Repeat("delete k noreply\r\n", 60_000))
+	deletes := 60_000
+	if underRace {
+		deletes = 3000 // they keep the loop busy for about as long
+	}
+	work := []byte(strings.Repeat("delete k noreply\r\n", deletes))
 	checkDelays(t, func() time.Duration {
 		busy.send(work)
 		quiet.awaitReply(time.Millisecond)
