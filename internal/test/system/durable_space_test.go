@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/store"
 	"github.com/leasecache/leasecache/internal/test/netlab"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/internal/test/wire"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -26,11 +28,15 @@ func nodeOnDisk(t *testing.T, bytes int64) (process.Options, *netlab.Disk) {
 	return o, disk
 }
 
+func setRequest(key string) string {
+	return fmt.Sprintf("set %s 0 0 %d\r\n%s\r\n", key, valueBytes, valueOf(key))
+}
+
 // setAll sends a set for each key at once, and returns the replies.
 func setAll(t *testing.T, c net.Conn, keys []string) []string {
 	var requests strings.Builder
 	for _, key := range keys {
-		fmt.Fprintf(&requests, "set %s 0 0 %d\r\n%s\r\n", key, valueBytes, valueOf(key))
+		requests.WriteString(setRequest(key))
 	}
 	return send(t, c, requests.String(), len(keys))
 }
@@ -49,6 +55,20 @@ func mustSet(t *testing.T, c net.Conn, keys []string) {
 			}
 		}
 	}
+}
+
+// awaitTooSmall repeats a set until it is refused because the disk is too small. It reconnects if needed.
+// A node accepts sets until it has noticed that its space is gone, and it closes the connection if the disk
+// then fails to take one of them.
+func awaitTooSmall(t *testing.T, p *process.Process, key string) {
+	conn := wire.Pipeline{Addr: p.Listen, Timeout: patience}
+	defer conn.Close()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		require.NoError(t, conn.Send([]byte(setRequest(key))))
+		reply, err := conn.Receive()
+		require.NoError(t, err)
+		require.Contains(t, reply.String(), tooSmall)
+	}, patience, 50*time.Millisecond)
 }
 
 func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
@@ -88,7 +108,7 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 
 	// Another program takes the space that a compaction needs.
 	disk.Fill(3 << 20)
-	require.Eventually(t, func() bool { return strings.HasPrefix(setAll(t, conn, carts[:1])[0], tooSmall) }, patience, 50*time.Millisecond)
+	awaitTooSmall(t, p, carts[0])
 	invalidateValues(t, p, carts[:100])
 	disk.Free()
 	require.Eventually(t, func() bool { return setAll(t, conn, carts[300:301])[0] == "STORED" }, patience, 50*time.Millisecond)
