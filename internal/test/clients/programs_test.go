@@ -143,7 +143,8 @@ func command(t *testing.T, limit time.Duration, name string, args ...string) *ex
 // compile every package again, including leasecached and leasectl for the tests that start them.
 func goCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := command(t, 10*time.Minute, "go", args...)
+	const limit = 20 * time.Minute // above the timeout of go test, which shows where a test hangs
+	cmd := command(t, limit, "go", args...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	return cmd
 }
