@@ -36,6 +36,9 @@ func inEachWay(t *testing.T, test func(t *testing.T, s *service, invalidate func
 // 1: W commits v1. 2: its visitor leaves, and its invalidation fails. 3: R must soon get v1.
 func TestSchedule_U23_AnInvalidationOutlivesItsContext(t *testing.T) {
 	inEachWay(t, func(t *testing.T, s *service, invalidate func(context.Context) error) {
+		// The client sends a request even if its context has ended. Without a delay, the reply could arrive
+		// before the client looks at the context, and the call would succeed.
+		s.server.SetFaults(clienttest.Faults{Delay: time.Millisecond})
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		s.committed.Add(1)
