@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/test/process"
@@ -31,9 +32,12 @@ func hangUploads(r *run, rng *rand.Rand) bool {
 		return c, c.ask(fmt.Sprintf("mn\r\nset %s 0 0 %d\r\n%s", key, size, strings.Repeat("o", sent)), "MN").Code() == "MN"
 	}
 	hung := make([]*rawConn, uploads)
+	// One after another, the uploads could take so long to begin that the node would close the first ones as stalled.
+	var begun sync.WaitGroup
 	for n := range hung {
-		hung[n], _ = begin("hung", size/4)
+		begun.Go(func() { hung[n], _ = begin("hung", size/4) })
 	}
+	begun.Wait()
 	late, seen := begin(key, size)
 	defer late.Close()
 	r.sleep(500 * time.Millisecond)
