@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,7 +21,7 @@ func TestFrameworks(t *testing.T) {
 		return
 	}
 	const dir = "../../../docs/examples/frameworks"
-	if said, err := goCommand(t, "-C", dir, "mod", "download").CombinedOutput(); err != nil {
+	if said, err := command(t, 2*time.Minute, "go", "-C", dir, "mod", "download").CombinedOutput(); err != nil {
 		absent(t, "one of the Go frameworks", "it with access to a Go module proxy ("+string(bytes.TrimSpace(said))+")")
 		return
 	}

@@ -138,9 +138,9 @@ func command(t *testing.T, limit time.Duration, name string, args ...string) *ex
 	return cmd
 }
 
-// goCommand returns a run of the go command without cgo, so that it can reuse what `make lint` and
-// `make test-short` have compiled. `make race` turns cgo on, and with that setting the command would
-// compile every package again, including leasecached and leasectl for the tests that start them.
+// goCommand returns a go command that compiles without cgo, so that it can reuse what `make lint`
+// and `make test-short` have compiled. `make race` turns cgo on, and with that setting the command
+// would compile every package again, including leasecached and leasectl if its tests start them.
 func goCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	const limit = 20 * time.Minute // above the timeout of go test, which shows where a test hangs
