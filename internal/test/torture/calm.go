@@ -10,13 +10,13 @@ import (
 // fault that meets no cached query shows nothing about them. So the lanes of those faults keep a truce now and then, until
 // the queries hit again.
 //
-// On a slow machine the load alone keeps the follower from meeting its bound. If a truce is not enough, the other workloads
-// therefore rest until it ends.
+// On a slow machine, the load alone makes the follower miss its bound, so the queries still get no
+// hits. The other workloads are then paused for the rest of the truce.
 
 const (
 	betweenTruces  = 15 * time.Second
-	truceUnderLoad = 5 * time.Second
-	truceAtRest    = 15 * time.Second
+	truceUnderLoad = 5 * time.Second  // how long a truce waits for hits before it pauses the workloads
+	truceAtRest    = 15 * time.Second // how much longer it waits while they are paused
 	truceProgress  = 2
 )
 

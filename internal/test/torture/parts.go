@@ -51,7 +51,8 @@ func addFamilies(t *table) families {
 	}
 }
 
-// workload is something that goes on during the whole run. It must tolerate every error that a fault can cause.
+// workload is a step that is repeated during the whole run, except while [run.holdTruces] pauses it.
+// It must tolerate every error that a fault can cause.
 type workload struct {
 	name    string
 	workers int
