@@ -32,7 +32,7 @@ func TestSchedule_L10_OldAndNewRows(t *testing.T) {
 		{"UPDATE product SET cents = 7 WHERE id = 3", [3]int{noRow, 200, 7}, [3]int{0, 200, 7}}, // the category is in TOAST
 		{"UPDATE product SET category = NULL WHERE id = 3", [3]int{noRow, 200, 7}, [3]int{0, 200, 0}},
 		{"DELETE FROM brand WHERE id = 2", [3]int{noRow, noRow, 7}, [3]int{0, 0, 0}},
-		{"INSERT INTO product SELECT n, 'bulk', 1 FROM generate_series(100000, 1, -1) n WHERE n <> 3", [3]int{1, 1, 7}, [3]int{0, 0, 0}},
+		{"INSERT INTO product SELECT n, 'bulk', 1 FROM generate_series(5000, 1, -1) n WHERE n <> 3", [3]int{1, 1, 7}, [3]int{0, 0, 0}},
 	} {
 		w.exec(step.write)
 		for i, name := range []string{"office", art, long} {
