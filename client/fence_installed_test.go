@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -137,4 +138,48 @@ func TestHitsWaitForTheFirstAnswer(t *testing.T) {
 	fence.answers <- context.DeadlineExceeded
 	require.Equal(t, "cached", get(t, c, "k"))
 	require.Empty(t, fence.answers)
+}
+
+// hangingChecker blocks in its first calls of Installed until their context ends.
+type hangingChecker struct {
+	checker
+	hangs  int32  // the number of calls that block
+	onHang func() // called before a call blocks
+}
+
+func (k *hangingChecker) Installed(ctx context.Context, _ string, _ uint32) error {
+	if k.asked.Add(1) > k.hangs {
+		return nil
+	}
+	k.onHang()
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// An update that finds a check of the fence under way must not inherit its timeout. If the
+// database stays silent, the update fails after one check of its own.
+func TestUpdateOutlastsAnEarlierCheckOfTheFence(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hangs int32
+		want  error
+	}{
+		"the database answers again": {hangs: 1},
+		"the database stays silent":  {hangs: math.MaxInt32, want: ErrIntentUnavailable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFake(t)
+			tokens(f, "60000")
+			abandoned, abandon := context.WithCancel(t.Context())
+			fence := &hangingChecker{hangs: tt.hangs, onHang: abandon}
+			c := f.client(func(o *Options) {
+				o.Fencer, o.RequestTimeout, o.RetryFor, o.Intent = fence, time.Second, time.Minute, time.Minute
+			})
+			write := func(context.Context, Intents) error { return nil }
+
+			require.ErrorIs(t, c.Update(abandoned, []string{"k"}, write), context.Canceled)
+			require.ErrorIs(t, c.Update(t.Context(), []string{"k"}, write), tt.want)
+			require.Equal(t, int32(2), fence.asked.Load())
+		})
+	}
 }

@@ -104,6 +104,13 @@ func (f *Fences) checkFence(ctx context.Context, cluster conn.Cluster, read bool
 	if end, ok := ctx.Deadline(); ok && read {
 		limit = min(limit, time.Until(end)/2)
 	}
+	// An update does not accept the failure of an attempt that began before it. That attempt may have
+	// spent its time waiting for the connection that the update's previous transaction was holding.
+	if older := f.installed.underWay(); !read && older != nil && older.endsWithin(ctx, limit) {
+		if a = f.installed.last.Load(); a.installed(cluster) {
+			return nil
+		}
+	}
 	if !f.askInstalled(ctx, cluster, a, f.config.RequestTimeout).endsWithin(ctx, limit) && ctx.Err() != nil {
 		return ctx.Err()
 	}
