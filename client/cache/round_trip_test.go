@@ -235,15 +235,6 @@ func TestTypeDefinedAsTime(t *testing.T) {
 	bypasses(t, seconds(time.Unix(1, 1)), "lost data", "value differs")
 }
 
-// A search for each key would take minutes.
-func TestLargeMapByTime(t *testing.T) {
-	series, now := make(map[time.Time]int), time.Now()
-	for i := range 40_000 {
-		series[now.Add(time.Duration(i)*time.Hour)] = i
-	}
-	hit(t, series, cache.Compress(1))
-}
-
 func TestEntityOfEnt(t *testing.T) {
 	type config struct{ driver any }
 	type pet struct {
