@@ -7,7 +7,9 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
@@ -33,7 +35,7 @@ func TestMap(t *testing.T) {
 	t.Parallel()
 	dir := process.DataDir(t)
 	p := process.Start(t, process.Options{Flags: []string{"--shards", "16", "--node-id", "n7"}, DataDir: dir})
-	first, line := readMap(t, p.Listen)
+	first, line := awaitEpochsAbove(t, p, make([]uint64, 16))
 	require.NotNil(t, first.Version)
 	require.Contains(t, line, fmt.Sprintf(" m%d", *first.Version))
 	require.NotEmpty(t, first.Cluster)
@@ -44,23 +46,29 @@ func TestMap(t *testing.T) {
 	require.Equal(t, "n7", first.Nodes[0].ID)
 	require.Equal(t, p.Listen, first.Nodes[0].Addr)
 	require.Equal(t, "alive", first.Nodes[0].State)
-	require.Len(t, first.Owners, 16)
-	require.Len(t, first.Epochs, 16)
-	for shard := range 16 {
-		require.Zero(t, first.Owners[shard], "the one node owns every shard")
-		require.Positive(t, first.Epochs[shard])
-	}
+	require.Equal(t, make([]int, 16), first.Owners, "the one node owns every shard")
 
 	require.NoError(t, p.Stop())
 	p = process.Start(t, process.Options{Flags: []string{"--node-id", "n7", "--shards", "16"}, DataDir: dir})
-	second, _ := readMap(t, p.Listen)
+	second, _ := awaitEpochsAbove(t, p, first.Epochs) // every start raises every epoch
 	require.Equal(t, first.Cluster, second.Cluster, "a restart keeps the cluster's id")
-	for shard := range 16 {
-		require.Greater(t, second.Epochs[shard], first.Epochs[shard], "every start raises every epoch")
-	}
 }
 
-// readMap returns the map and its reply line.
+// awaitEpochsAbove reads the node's map until each shard has an owner and a higher epoch than in old.
+// A node limits how often it rebuilds its map, so it can be ready before the map shows its shards.
+func awaitEpochsAbove(t *testing.T, p *process.Process, old []uint64) (m clusterMap, line string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		m, line = readMap(t, p.Listen)
+		require.Len(c, m.Epochs, len(old))
+		require.NotContains(c, m.Owners, -1)
+		for shard, epoch := range m.Epochs {
+			require.Greater(c, epoch, old[shard], "the epoch of shard %d", shard)
+		}
+	}, patience, 50*time.Millisecond)
+	return m, line
+}
+
 func readMap(t *testing.T, addr string) (clusterMap, string) {
 	t.Helper()
 	c := dial(t, addr)
