@@ -49,26 +49,21 @@ func TryDisk(t TB, bytes int64) (*Disk, error) {
 
 func (d *Disk) filler() string { return filepath.Join(d.Dir, "full") }
 
-// Fill uses up all free space of the disk, except for spare bytes.
+// Fill uses up the free space of the disk, except for spare bytes. Call it again to take the space
+// that has become free since.
 func (d *Disk) Fill(spare int64) {
 	d.t.Helper()
-	f, err := os.Create(d.filler())
+	free, err := freeBytes(d.Dir)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	f, err := os.OpenFile(d.filler(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	defer f.Close()
-	written := int64(0)
-	for size := 64 << 10; size > 0; {
-		n, err := f.Write(make([]byte, size))
-		written += int64(n)
-		switch {
-		case errors.Is(err, syscall.ENOSPC):
-			size /= 2
-		case err != nil:
-			d.t.Fatal(err)
-		}
-	}
-	if err := f.Truncate(written - spare); err != nil {
+	// The write comes up short if another process has taken some of the space meanwhile.
+	if _, err := f.Write(make([]byte, max(free-spare, 0))); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		d.t.Fatal(err)
 	}
 }

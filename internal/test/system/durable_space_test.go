@@ -57,13 +57,16 @@ func mustSet(t *testing.T, c net.Conn, keys []string) {
 	}
 }
 
-// awaitTooSmall repeats a set until it is refused because the disk is too small. It reconnects if needed.
-// A node accepts sets until it has noticed that its space is gone, and it closes the connection if the disk
-// then fails to take one of them.
-func awaitTooSmall(t *testing.T, p *process.Process, key string) {
+// crowdOut takes the disk's free space, except for spare bytes, until the node refuses a set of key
+// because its disk is too small. One fill may not be enough, because a compaction frees space.
+//
+// It reconnects if needed. A node accepts sets until it has noticed that its space is gone, and it
+// closes the connection if the disk then fails to take one of them.
+func crowdOut(t *testing.T, p *process.Process, disk *netlab.Disk, spare int64, key string) {
 	conn := wire.Pipeline{Addr: p.Listen, Timeout: patience}
 	defer conn.Close()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		disk.Fill(spare)
 		require.NoError(t, conn.Send([]byte(setRequest(key))))
 		reply, err := conn.Receive()
 		require.NoError(t, err)
@@ -107,8 +110,7 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 	mustSet(t, conn, carts[:100])
 
 	// Another program takes the space that a compaction needs.
-	disk.Fill(3 << 20)
-	awaitTooSmall(t, p, carts[0])
+	crowdOut(t, p, disk, 3<<20, carts[0])
 	invalidateValues(t, p, carts[:100])
 	disk.Free()
 	require.Eventually(t, func() bool { return setAll(t, conn, carts[300:301])[0] == "STORED" }, patience, 50*time.Millisecond)
