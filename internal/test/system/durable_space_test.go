@@ -3,6 +3,8 @@ package system
 import (
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -74,6 +76,21 @@ func crowdOut(t *testing.T, p *process.Process, disk *netlab.Disk, spare int64, 
 	}, patience, 50*time.Millisecond)
 }
 
+// mustDelete deletes all keys, and reconnects if needed. A flush or compaction that does not fit takes
+// the disk's last bytes just before it gives up, and a delete in that moment loses its connection.
+func mustDelete(t *testing.T, p *process.Process, keys []string) {
+	conn := wire.Pipeline{Addr: p.Listen, Timeout: patience}
+	defer conn.Close()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		for ; len(keys) > 0; keys = keys[1:] {
+			require.NoError(t, conn.Send([]byte("ld "+keys[0]+"\r\n")))
+			reply, err := conn.Receive()
+			require.NoError(t, err)
+			require.Regexp(t, "^HD", reply.String())
+		}
+	}, patience, 50*time.Millisecond)
+}
+
 func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 	options, disk := nodeOnDisk(t, 36<<20) // the Raft log takes 4 MiB of it
 	c := durableCluster(t, options)
@@ -85,17 +102,26 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 	}
 
 	// The values outgrow the volume.
-	for {
-		key := fmt.Sprint("cart:more:", len(carts))
-		reply := setAll(t, conn, []string{key})[0]
-		if strings.HasPrefix(reply, tooSmall) {
-			break
-		}
-		if reply == "STORED" {
-			carts = append(carts, key)
+	growUntilRefused := func() {
+		for {
+			key := fmt.Sprint("cart:more:", len(carts))
+			reply := setAll(t, conn, []string{key})[0]
+			if strings.HasPrefix(reply, tooSmall) {
+				return
+			}
+			if reply == "STORED" {
+				carts = append(carts, key)
+			}
 		}
 	}
+	growUntilRefused()
 	require.InDelta(t, 7<<20, len(carts)*valueBytes, 1<<20, "the manual's rule for the size of a volume")
+
+	// The measured size of the volume varies by a few pages, so right at the limit the refusal comes
+	// and goes. Take some space to get clear of the limit, and write on until the node has noticed.
+	require.NoError(t, os.WriteFile(filepath.Join(disk.Dir, "other"), make([]byte, 256<<10), 0o600))
+	mustSet(t, conn, carts[:1])
+	growUntilRefused()
 	requireRefusal(t, p, "is too small for its durable values", "doctor")
 	app, err := client.New(client.Options{Addrs: []string{p.Listen}})
 	require.NoError(t, err)
@@ -111,7 +137,7 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 
 	// Another program takes the space that a compaction needs.
 	crowdOut(t, p, disk, 3<<20, carts[0])
-	invalidateValues(t, p, carts[:100])
+	mustDelete(t, p, carts[:100])
 	disk.Free()
 	require.Eventually(t, func() bool { return setAll(t, conn, carts[300:301])[0] == "STORED" }, patience, 50*time.Millisecond)
 
