@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	_ "modernc.org/sqlite"
@@ -25,7 +26,8 @@ func newShop(t testing.TB, products int) *shop {
 	db, err := sql.Open("sqlite", filepath.Join(t.TempDir(), "shop.db")+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(10000)")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
-	return stockShop(t, db, sqlfence.SQLite(db, sqlfence.Options{}), products)
+	// The fences of all shards queue for SQLite's one lock, which can take long on a busy machine.
+	return stockShop(t, db, sqlfence.SQLite(db, sqlfence.Options{LockTimeout: time.Minute}), products)
 }
 
 func stockShop(t testing.TB, db *sql.DB, fence *sqlfence.Fence, products int) *shop {

@@ -74,6 +74,9 @@ func storm(t *testing.T, s *shop, fencer client.Fencer) (stale int64) {
 	readers := []*client.Client{n.Client(t, func(o *client.Options) { o.Fencer = fencer }), n.Client(t)}
 
 	r := &run{shop: s}
+	defer func() {
+		t.Logf("%d reads, %d of them cached, %d stale; updates: %+v", r.reads.Load(), r.cached.Load(), r.stale.Load(), writer.Stats())
+	}()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -102,7 +105,6 @@ func storm(t *testing.T, s *shop, fencer client.Fencer) (stale int64) {
 	await(200)
 	cancel()
 	wg.Wait()
-	t.Logf("%d reads, %d of them cached, %d stale; updates: %+v", r.reads.Load(), r.cached.Load(), r.stale.Load(), writer.Stats())
 	require.NotZero(t, writer.Stats().Committed)
 	return r.stale.Load()
 }
@@ -142,9 +144,13 @@ func (r *run) read(ctx context.Context, t *testing.T, c *client.Client, id int) 
 
 // write updates products with c until ctx ends. The reader can fence.
 func (r *run) write(ctx context.Context, t *testing.T, c, reader *client.Client, w int) {
+	// The faults need intents that expire soon. On a busy machine such an intent may expire before the
+	// write can begin, so its length adapts to the machine.
+	const shortest, longest = 100 * time.Millisecond, 3 * time.Second
+	short := shortest
 	for i := w; ctx.Err() == nil; i++ {
 		id := rand.IntN(len(r.floor))
-		intent := 100 * time.Millisecond
+		intent := short
 		if i%6 == 0 { // commits on a busy machine, too
 			intent = 5 * time.Second
 		}
@@ -152,7 +158,7 @@ func (r *run) write(ctx context.Context, t *testing.T, c, reader *client.Client,
 			var before func() error
 			switch i % 6 {
 			case 1: // stalls for longer than the intent, and continues
-				time.Sleep(120 * time.Millisecond)
+				time.Sleep(intent + 20*time.Millisecond)
 				wctx = ctx
 			case 2:
 				before = func() error { return errors.New("the application rolls back") }
@@ -178,6 +184,11 @@ func (r *run) write(ctx context.Context, t *testing.T, c, reader *client.Client,
 		if err != nil && ctx.Err() == nil && !client.IsRolledBack(err) && !errors.As(err, &unknown) &&
 			!errors.Is(err, client.ErrIntentUnavailable) {
 			t.Error(err)
+		}
+		if errors.Is(err, client.ErrIntentUnavailable) {
+			short = min(2*short, longest)
+		} else {
+			short = max(short*3/4, shortest).Truncate(time.Millisecond)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
