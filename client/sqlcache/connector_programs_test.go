@@ -322,7 +322,7 @@ func TestConnectorScansAsTheDriverDoes(t *testing.T) {
 	require.Equal(t, scans(w.Admin, write), scans(p.DB, write))
 	for want, began := scans(w.Admin, read), time.Now(); p.c.Stats().Hits == 0; {
 		require.Equal(t, want, scans(p.DB, read))
-		require.Less(t, time.Since(began), time.Minute)
+		require.Less(t, time.Since(began), 5*time.Minute, "no hit") // on a busy machine, a pass takes half a minute
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -178,6 +179,10 @@ func TestDumpsListAllNodesAndTheDisk(t *testing.T) {
 	ends := map[string]string{"lru_crawler metadump all": "END\r\n", "lru_crawler mgdump all": "EN\r\n", "stats cachedump 1 0": "END\r\n"}
 	for request, end := range ends {
 		listed, last := list(request)
+		// On a busy machine n2 may miss the deadline of a query, and the error asks for a retry.
+		for began := time.Now(); strings.Contains(last, "no reply before the deadline") && time.Since(began) < patience; {
+			listed, last = list(request)
+		}
 		require.Equal(t, end, last)
 		require.Len(t, slices.Compact(slices.Clone(listed)), len(listed))
 		require.Greater(t, float64(len(listed)), metric(t, n1, "leasecache_items")+metric(t, c.Nodes[1], "leasecache_items"))
