@@ -11,7 +11,8 @@ import (
 	"github.com/leasecache/leasecache/client/cache"
 )
 
-// A search for each key would take minutes.
+// A large map with times as keys is cached promptly. Comparing it with its decoded copy by a linear
+// search for each key would take minutes.
 func TestLargeMapByTime(t *testing.T) {
 	series, now := make(map[time.Time]int), time.Now()
 	for i := range 40_000 {

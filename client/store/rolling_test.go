@@ -18,7 +18,8 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// 1 The last shard of a stopping node moves. 2 A client, whose map is 50 ms old, sends a count. 3 The node closes the connection.
+// A stopping node keeps its connections open after its last shard has moved. Otherwise a client with
+// an older map could send an increment just as the connection closes, and not learn its outcome.
 func TestARollingRestartLosesNoReply(t *testing.T) {
 	process.NeedsCluster(t)
 	node := process.Options{Flags: []string{"--shards", "64", "--stop-delay", "0s", "--drain-timeout", "1m"}}

@@ -59,12 +59,12 @@ func mustSet(t *testing.T, c net.Conn, keys []string) {
 	}
 }
 
-// crowdOut takes the disk's free space, except for spare bytes, until the node refuses a set of key
-// because its disk is too small. One fill may not be enough, because a compaction frees space.
+// fillUntilRefused takes the disk's free space, except for spare bytes, until the node refuses a set
+// of key because its disk is too small. One fill may not be enough, as a compaction frees space.
 //
 // It reconnects if needed. A node accepts sets until it has noticed that its space is gone, and it
 // closes the connection if the disk then fails to take one of them.
-func crowdOut(t *testing.T, p *process.Process, disk *netlab.Disk, spare int64, key string) {
+func fillUntilRefused(t *testing.T, p *process.Process, disk *netlab.Disk, spare int64, key string) {
 	conn := wire.Pipeline{Addr: p.Listen, Timeout: patience}
 	defer conn.Close()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
@@ -136,7 +136,7 @@ func TestSchedule_D16_AJournalOnASmallDiskHasNoDeadEnd(t *testing.T) {
 	mustSet(t, conn, carts[:100])
 
 	// Another program takes the space that a compaction needs.
-	crowdOut(t, p, disk, 3<<20, carts[0])
+	fillUntilRefused(t, p, disk, 3<<20, carts[0])
 	mustDelete(t, p, carts[:100])
 	disk.Free()
 	require.Eventually(t, func() bool { return setAll(t, conn, carts[300:301])[0] == "STORED" }, patience, 50*time.Millisecond)
